@@ -19,16 +19,16 @@ enum { NOTICES_MAX = 16 };
 /* an executor says itself that a program has not answered, after 10 s */
 #define ANSWER_NS (20 * PXI_SECOND)
 
-/* Wait until it has told its tasks. Return true if it has died. */
-static bool wait_for_answer (pxi_process *process)
+/* Wait until the process has set *is_answered. Return true if it has died. */
+static bool wait_for_answer (pxi_process *process, const bool *is_answered)
 {
     const uint64_t until_ns = pxi_clock_ns () + ANSWER_NS;
-    while (!process->ready && pxi_clock_ns () < until_ns) {
+    while (!*is_answered && pxi_clock_ns () < until_ns) {
         struct pollfd ends[] = {{.fd = process->pipe.channel.fd, .events = POLLIN},
                                 {.fd = process->child.fd, .events = POLLIN}};
         pxi_poll_until (ends, 2, until_ns);
         pxi_process_step (process, NOTICES_MAX);
-        if (!process->ready && pxi_process_reap (process))
+        if (!*is_answered && pxi_process_reap (process))
             return true;
     }
     return false;
@@ -53,7 +53,7 @@ static px_err ask (const pxi_program *program, const pxi_module *untold, pxi_mod
     px_err err = pxi_process_start (program, untold, PXI_TABLE_SIZE_MAX, &process, why);
     if (err != PX_OK)
         return err;
-    bool is_dead = wait_for_answer (process);
+    bool is_dead = wait_for_answer (process, &process->ready);
     if (process->ready)
         err = pxi_module_told (pxi_bytes_data (process->table), pxi_bytes_size (process->table),
                                untold->path, &untold->digest, module_p, why);
@@ -99,6 +99,34 @@ px_err pxi_ask_module (const char *executor, const char *path, pxi_module **modu
     pxi_program program = PXI_PROGRAM_NONE;
     pxi_program_open (&program, executor);
     px_err err = pxi_ask_program (&program, path, module_p, why);
+    pxi_program_close (&program);
+    return err;
+}
+
+px_err pxi_ask_variables (const char *executor, const pxi_module *module, uint32_t task,
+                          uint64_t *key, char *why)
+{
+    pxi_program program = PXI_PROGRAM_NONE;
+    pxi_process *process = NULL;
+    pxi_program_open (&program, executor);
+    program.is_heard = true;
+    px_err err = pxi_process_start (&program, module, PXI_TABLE_SIZE_MAX, &process, why);
+    if (err == PX_OK) {
+        bool is_dead = wait_for_answer (process, &process->ready);
+        if (process->ready) {
+            pxi_process_ask_key (process, task);
+            is_dead = wait_for_answer (process, &process->has_key);
+        }
+        *key = process->variables_key;
+        if (!process->has_key)
+            err = pxi_fail (PX_ENOMODULE, why,
+                            "%s: the program was started to check its variables, but did not "
+                            "answer: check that it runs on this host",
+                            module->name);
+        if (!is_dead)
+            end (process);
+        pxi_process_free (&process);
+    }
     pxi_program_close (&program);
     return err;
 }

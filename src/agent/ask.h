@@ -13,4 +13,9 @@ px_err pxi_ask_module (const char *executor, const char *path, pxi_module **modu
 px_err pxi_ask_program (const pxi_program *program, const char *path, pxi_module **module_p,
                         char *why);
 
+/* Start an executor of a module that was told, and set *key to its pxi_variables_lenient_key () of a task. Errors as
+ * above. */
+px_err pxi_ask_variables (const char *executor, const pxi_module *module, uint32_t task,
+                          uint64_t *key, char *why);
+
 #endif

@@ -5,6 +5,7 @@
 
 #include <peerexec/verify.h>
 
+#include "agent/ask.h"
 #include "agent/description.h"
 #include "agent/monitor/facts.h"
 #include "agent/spec.h"
@@ -68,12 +69,19 @@ static px_err add_values (pxi_root *root, char *why)
 }
 
 /* Read the tasks' code here, where it delays no event loop. A standby has to compare the variables by itself. */
-static px_err add_variables (pxi_root *root, char *why)
+static px_err add_variables (pxi_root *root, const px_peer *peer, char *why)
 {
-    pxi_variables_prepare (root->module->variables);
-    const uint64_t key =
-        root->n_copies ? pxi_variables_lenient_key (root->module->variables, root->task) : 0;
-    return key ? pxi_spec_set_variables (&root->spec, key, why) : PX_OK;
+    const pxi_module *module = root->module;
+    uint64_t key = 0;
+    px_err err = PX_OK;
+    if (module->variables)
+        pxi_variables_prepare (module->variables);
+    if (root->n_copies && module->variables)
+        key = pxi_variables_lenient_key (module->variables, root->task);
+    else if (root->n_copies && module->is_told)
+        err = pxi_ask_variables (pxi_agent_configuration (peer->agent)->executor, module,
+                                 root->task, &key, why);
+    return err == PX_OK && key ? pxi_spec_set_variables (&root->spec, key, why) : err;
 }
 
 /* Tasks that the submitter cannot take over need its record if they cannot ask it. */
@@ -81,7 +89,7 @@ static px_err add_record (pxi_root *root, const px_peer *peer, char *why)
 {
     char record[PXI_RECORD_SIZE_MAX];
     const bool has_key = pxi_agent_configuration (peer->agent)->key != NULL;
-    if (!root->module->variables || root->module->is_builtin ||
+    if (root->module->is_internal || root->module->is_builtin ||
         (!root->n_copies && (has_key || !root->need[0])))
         return PX_OK;
     const size_t size = pxi_record_write (peer->shipped, peer->n_shipped, record);
@@ -169,8 +177,8 @@ static px_err fill_root (pxi_root *root, const px_peer *peer, const void *input,
     const pxi_submitter submitter = pxi_agent_submitter (agent);
     if (err == PX_OK && root->n_copies)
         err = pxi_spec_lock (&root->spec, root->secret, &submitter, options->why);
-    if (err == PX_OK && root->module->variables)
-        err = add_variables (root, options->why);
+    if (err == PX_OK && !root->module->is_internal)
+        err = add_variables (root, peer, options->why);
     if (err == PX_OK && options->every_ns)
         err = add_schedule (root, options);
     else if (err == PX_OK && root->start_ns)

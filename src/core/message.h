@@ -222,10 +222,11 @@ static inline bool pxi_says_replaced (const pxi_request_note *note)
 
 /* Bits of pxi_trail.flags. Values are on the wire. */
 enum {
-    PXI_TRAIL_BROADCASTS = 1, /* the shared input is broadcast data, which descendants inherit */
-    PXI_TRAIL_CHECKED = 2,    /* the subtask may use only what is the same at the submitter */
-    PXI_TRAIL_HOMELESS = 4,   /* with CHECKED: the submitter cannot run it */
-    PXI_TRAIL_LOCALE = 8,     /* with CHECKED: the submitter's locale is not "C" */
+    PXI_TRAIL_BROADCASTS = 1,  /* the shared input is broadcast data, which descendants inherit */
+    PXI_TRAIL_CHECKED = 2,     /* the subtask may use only what is the same at the submitter */
+    PXI_TRAIL_HOMELESS = 4,    /* with CHECKED: the submitter cannot run it */
+    PXI_TRAIL_LOCALE = 8,      /* with CHECKED: the submitter's locale is not "C" */
+    PXI_TRAIL_NEW_LOCALE = 16, /* with CHECKED: that locale has changed during the job */
 };
 
 /* Where a subtask stands in a chain of subtasks, each of which was asked for by the one before it. Only executors read

@@ -6,8 +6,8 @@ exec_src += files('kernel/c_version.c', 'kernel/call.c', 'kernel/code.c', 'kerne
   'kernel/request.c', 'kernel/staged.c', 'resident/buffers.c', 'resident/compare.c', 'resident/devices.c', 'resident/extents.c',
   'resident/batch.c', 'resident/launch.c', 'resident/lineage.c', 'resident/mirrors.c', 'resident/moves.c', 'resident/place.c',
   'resident/steps.c', 'resident/transfer.c')
-exec_src += files('purity/answers.c', 'purity/changes.c', 'purity/facts.c', 'purity/files.c', 'purity/hooks.c',
-  'purity/master.c', 'purity/record.c', 'purity/runs.c', 'purity/settings.c', 'purity/threads.c')
+exec_src += files('purity/answers.c', 'purity/calls.c', 'purity/changes.c', 'purity/facts.c', 'purity/files.c',
+  'purity/hooks.c', 'purity/master.c', 'purity/record.c', 'purity/runs.c', 'purity/settings.c', 'purity/threads.c')
 exec_lib = static_library('pxexec', exec_src, include_directories: layer_inc,
   c_args: layer_args + ['-fno-tree-slp-vectorize'], pic: true, dependencies: [thread_dep, wire_dep])
 exec_dep = declare_dependency(link_with: [exec_lib, device_lib, module_lib, core_lib, base_lib],

@@ -516,6 +516,8 @@ typedef struct pxi_executor_config {
 
 /* Allow jobs to set the locale and the time zone of this process, because it only runs their tasks. */
 void pxi_purity_own_process (void);
+/* Return whether a root task has left this process with other variables or settings than a new one has. */
+bool pxi_purity_has_spent_process (void);
 /* As px_executor_offer_files (). */
 void pxi_purity_offer_files (const char *directory);
 

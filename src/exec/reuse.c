@@ -176,7 +176,8 @@ bool pxi_reuse_name_task (pxi_open_branch *branch)
     pxi_reuse_name_shared (branch);
     pxi_request_name version =
         pxi_reuse_name (&branch->shared_name, reuse->version, strlen (reuse->version));
-    if (!branch->task->item->owner || branch->task->item->typed || !branch->task->item->request)
+    const pxi_item *asker = branch->task->item;
+    if (asker->owner ? asker->typed || !asker->request : !asker->run->is_asked)
         pxi_purity_look (pool);
     const uint64_t values_key = pool->config.values_key ^ pxi_purity_locale_key (pool);
     if (values_key)
@@ -388,6 +389,7 @@ static pxi_item *settle (pxi_pool *pool, pxi_item *item)
 
 void pxi_reuse_settle (pxi_pool *pool, pxi_item *item)
 {
+    item->bound |= item->code == PX_OK && pxi_purity_is_bound (pool, item->task);
     pthread_mutex_lock (&pool->lock);
     pxi_item *answered = settle (pool, item);
     pthread_mutex_unlock (&pool->lock);

@@ -260,6 +260,7 @@ px_err pxi_module_told (const char *table, size_t size, const char *path, const 
         pxi_module_free (&module);
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
     }
+    module->is_internal = module->interface[0] && strcmp (module->name, "command") == 0;
     module->file = pxi_kept_open (module->path);
     *module_p = module;
     return PX_OK;

@@ -61,6 +61,7 @@ HOST_ALLOWED = {
     ('exec', 'guard.c.o'): {'_exit'},  # a child that a task has forked
     ('exec', 'purity_runs.c.o'): {'_exit'},  # an executor whose task must not go on
     ('exec', 'purity_hooks.c.o'): {'fork'},  # in place of a task's vfork ()
+    ('exec', 'purity_answers.c.o'): {'getenv'}, ('exec', 'purity_calls.c.o'): {'setlocale'},  # as below
     ('exec', 'purity_changes.c.o'): {'getenv'}, ('exec', 'purity_record.c.o'): {'getenv', 'setlocale'},  # as below
     ('exec', 'purity_settings.c.o'): {'getenv', 'setenv', 'unsetenv', 'setlocale'},  # those that tasks use
     ('snapshot', 'scan.c.o'): {'_exit', 'sigaction'},  # the child that holds a snapshot
@@ -73,6 +74,7 @@ GLOBALS_ALLOWED = {
     ('module', 'scratch.c.o'),  # the libraries that are scratch in all loops and tasks
     ('module', 'variables_heap.c.o'),  # the chunks that it has taken out of use
     ('exec', 'purity_hooks.c.o'),  # the functions that the linker's tables led to before
+    ('exec', 'purity_changes.c.o'),  # uses by threads that belong to no pool
     ('exec', 'purity_threads.c.o'),  # the pool that all threads of an executor work for
     ('exec', 'purity_files.c.o'),  # where an executor has the files of --px-with
     ('exec', 'purity_settings.c.o'),  # which jobs rely on the locale and the time zone of the process
@@ -368,7 +370,7 @@ def the_version_is_the_same_everywhere(project):
 
 
 # Update the digest when the messages change. If a release has the recorded version, raise PXI_WIRE_VERSION first.
-WIRE_VERSION, WIRE_DIGEST = 2, 'da53b1a3d407d614'
+WIRE_VERSION, WIRE_DIGEST = 2, '6383e7b92d678d26'
 
 
 def changed_messages_have_a_new_version(project):

@@ -8,6 +8,7 @@ import re
 
 import pytest
 
+import harness
 import markdown_examples
 import task_uses
 from cluster_fixture import USER
@@ -66,7 +67,8 @@ def check_cluster(cluster, parts, alone, is_precise):
     assert found == alone, messages
     reasons = [use.reason.replace('far1', r'far\d') for use, _ in parts if use.reason]
     reasons += [f'(reads|changes) {use.name}_' for use, _ in parts if use.builds_blocks]
-    for line in messages.splitlines():
+    # Two runs of a subtree may differ in how many of its leaves were far, which the highest bytes count.
+    for line in re.sub(r'.* is impure: .*differ from byte 7 on\)\n', '', messages).splitlines():
         assert 'the task runs only on this host, because it ' in line, messages
         assert not is_precise or any(re.search(reason, line) for reason in reasons), line
     for worker in cluster.workers:
@@ -107,6 +109,18 @@ def test_a_stripped_program_still_runs_remotely(cluster):
             check_not_here(cluster, parts, alone)
 
 
+def test_a_project_in_a_system_directory_is_compared(cluster):
+    prepare(cluster)
+    for host in cluster.hosts:
+        mounted = harness.run('nsenter', f'--mount={host.root.parent}/ns/mnt', 'mount', '-nttmpfs', 'own', '/var/cache')
+        assert mounted.returncode == 0, mounted
+        host.put(USER, 'var/cache/study/input.txt', f'of {host.name}\n')
+    use = task_uses.home('project', 'reads /var/cache/study/input.txt, which differs',
+                         task_uses.COUNT % '"/var/cache/study/input.txt"', setup='chdir ("/var/cache/study");')
+    parts = [(use, 'map')]
+    check_not_here(cluster, parts, make(cluster, parts, 'fast', is_cpp=False))
+
+
 def test_a_drawn_program(cluster, task_seed):
     draw = random.Random(task_seed)
     is_cpp, style = task_seed % 4 == 0, draw.choice(list(BUILDS))
@@ -141,13 +155,32 @@ def test_a_detached_job_is_right_or_fails_with_the_reason(cluster, is_cpp):
             assert use.reason or use.name in ('variable', 'set_later', 'absent'), (use.name, done.errors)
 
 
-def test_a_detached_root_task_may_set_variables_for_its_subtasks(cluster):
-    uses = [use for use in USES if use.name in ('scalar', 'element', 'pointee', 'deep', 'library', 'exported')]
+def test_a_detached_root_task_may_prepare_things_for_its_subtasks(cluster):
+    path = 'char path[4096]; snprintf (path, sizeof path, "%s/part", getenv ("TMPDIR") ?: "/tmp"); '
+    uses = [use for use in USES if use.name in ('scalar', 'pointee', 'deep', 'library', 'set_later', 'in_locale')]
+    uses.append(task_uses.Use('written', path + task_uses.COUNT % 'path',
+                              setup=path + 'FILE *to = fopen (path, "w"); fputs ("text", to); fclose (to);'))
     prepare(cluster, n_workers=2)
     compile_program(cluster, task_uses.detached_program(uses, in_root=True))
     for use in uses:
         alone, done = attach(cluster, use.name)
         assert (done.code, done.output) == (0, alone), (use.name, done.errors)
+
+
+def test_peer_run_detaches_a_program_with_the_same_checks(cluster):
+    early = task_uses.Use('early', 'value = @_size;', 'static long @_size;',
+                          init='{ long value = 0; %s @_size = value; }' % (task_uses.COUNT % '"data/input.txt"'))
+    prepare(cluster)
+    uses = [early, *(use for use in USES if use.name in ('built', 'missing'))]
+    compile_program(cluster, task_uses.detached_program(uses, in_root=False))
+
+    def detach(name):
+        return cluster.run('peer-run', '--attach', cluster.run('peer-run', '--detach', './tasks', name).output.strip())
+
+    assert 'it reads data/input.txt' in detach('missing_root').errors
+    assert 'it reads global variables that have other values' in detach('early_root').errors
+    for _ in range(2):  # the first job leaves a table in its process
+        assert int(detach('built_root').output) == sum(k ** 3 for k in range(24))
 
 
 @pytest.mark.parametrize('shares_home', [False, True], ids=['own-home', 'shared-home'])

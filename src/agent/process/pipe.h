@@ -40,6 +40,7 @@ typedef enum pxi_frame_kind {
     PXI_FRAME_NOTICE,  /* sub = pxi_notice_kind */
     PXI_FRAME_STARVED, /* last from the process: it ends, having no memory left */
     PXI_FRAME_ARENA,   /* to a process that is ready: the file of the shared memory */
+    PXI_FRAME_KEY, /* to such a process: `task`. From it: `token` = pxi_variables_lenient_key () */
 } pxi_frame_kind;
 
 /* Flat: commands and notices share fields, and agent/frame.c knows which serve each kind. */

@@ -298,6 +298,13 @@ px_err pxi_process_open (pxi_process *process, const pxi_executor_config *config
     return PX_OK;
 }
 
+void pxi_process_ask_key (pxi_process *process, uint32_t task)
+{
+    PXI_ASSERT (process->ready);
+    send_frame (process, &(pxi_frame){.header = {.kind = PXI_FRAME_KEY, .task = task}});
+    pxi_process_flush (process);
+}
+
 /* ---- notices --------------------------------------------------------------------------------- */
 
 static void share_memory (pxi_process *process)
@@ -338,6 +345,10 @@ static bool pass (pxi_process *process, pxi_frame *frame)
             return false;
         process->spent |= frame->header.spent != 0;
         process->notify (process->notify_context, &notice);
+        return true;
+    case PXI_FRAME_KEY:
+        process->variables_key = frame->header.token;
+        process->has_key = true;
         return true;
     case PXI_FRAME_STARVED:
         process->starved = true;

@@ -43,6 +43,8 @@ typedef struct pxi_process {
     void *notify_context;
     bool starved; /* it ends because there was no memory, in it or here */
     bool ready;   /* it has loaded the module */
+    bool has_key; /* it has answered pxi_process_ask_key () */
+    uint64_t variables_key;
     /* The table of its tasks (module/told.h). */
     pxi_bytes *table;
     /* Text that the program printed before it called px_main (); NULL = none. */
@@ -82,5 +84,7 @@ uint64_t pxi_process_fault (const pxi_process *process);
 uint64_t pxi_process_item (const pxi_process *process);
 /* After its death: append the backtrace of its crash to a text, as far as whole lines fit. */
 void pxi_process_add_backtrace (const pxi_process *process, char *text, size_t size);
+/* Ask a process that is ready for the key of the variables that a task reads. */
+void pxi_process_ask_key (pxi_process *process, uint32_t task);
 
 #endif

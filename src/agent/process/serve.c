@@ -28,6 +28,7 @@
 #include "module/files.h"
 #include "module/told.h"
 #include "module/values.h"
+#include "module/variables/variables.h"
 
 /* How long to wait for memory: another task may be about to end. */
 #define PATIENCE_NS (500 * PXI_MS)
@@ -138,7 +139,7 @@ static bool end_job (exec_server *server)
     server->pool->ops->destroy (&server->pool);
     pxi_bytes_release_all (server->shared, PXI_PIPE_SHARED_MAX);
     memset (server->shared, 0, sizeof server->shared);
-    return !server->host.job_end || server->host.job_end ();
+    return (!server->host.job_end || server->host.job_end ()) && !pxi_purity_has_spent_process ();
 }
 
 /* Return whether there is memory for frames, beside their payloads. */
@@ -260,8 +261,22 @@ static bool submit (exec_server *server, pxi_frame *frame)
     return true;
 }
 
+static bool tell_key (exec_server *server, uint32_t task)
+{
+    const pxi_module *module = server->module;
+    pxi_frame frame = {.header = {.kind = PXI_FRAME_KEY}};
+    if (module->variables && task < module->n_tasks) {
+        pxi_variables_prepare (module->variables);
+        frame.header.token = pxi_variables_lenient_key (module->variables, task);
+    }
+    return pxi_pipe_send (&server->pipe, &frame) &&
+           pxi_pipe_flush (&server->pipe) == PXI_CHANNEL_DONE;
+}
+
 static bool obey (exec_server *server, pxi_frame *frame)
 {
+    if (frame->header.kind == PXI_FRAME_KEY)
+        return tell_key (server, frame->header.task);
     if (frame->header.kind == PXI_FRAME_OPEN)
         return open_pool (server, frame);
     if (frame->header.kind != PXI_FRAME_ARENA)

@@ -6,8 +6,10 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/number.h"
+#include "base/print.h"
 #include "base/thread.h"
 #include "exec/pool.h"
 #include "exec/purity/facts.h"
@@ -69,6 +71,14 @@ static pxi_bytes *describe_path (const char *path)
     return pxi_bytes_copy (&facts, offsetof (pxi_path_facts, directory) + strlen (facts.directory));
 }
 
+static pxi_bytes *find_temporary (const pxi_pool *pool, const char *rest)
+{
+    char path[PATH_MAX];
+    const char *directory = pool->config.temporary ? pool->config.temporary : getenv ("TMPDIR");
+    pxi_format (path, sizeof path, "%s%s", directory ? directory : "/tmp", rest);
+    return pxi_bytes_copy (&(uint8_t){access (path, F_OK) == 0}, 1);
+}
+
 /* NULL = the question is malformed, or memory is short. */
 static pxi_bytes *answer_to (pxi_pool *pool, const pxi_bytes *question)
 {
@@ -83,11 +93,19 @@ static pxi_bytes *answer_to (pxi_pool *pool, const pxi_bytes *question)
         return judge_variables (pool, &check, more, size);
     if (!size || more[size - 1] || check.kind > PXI_QUERY_ZONE)
         return NULL;
+    if (check.kind == PXI_QUERY_TEMPORARY)
+        return find_temporary (pool, more);
     if (check.kind == PXI_QUERY_ENVIRONMENT)
         pxi_changes_note_variable (pool, more);
+    if (check.kind == PXI_QUERY_ZONE)
+        pxi_changes_note_variable (pool, "TZ");
     if (check.kind == PXI_QUERY_FILE) {
-        pxi_changes_note_file (pool, more,
-                               check.number == PXI_FILE_WRITTEN ? PXI_FILE_WRITTEN : PXI_FILE_READ);
+        if (check.number)
+            pool->purity->changes.is_likely = true;
+        else if (*more)
+            pxi_changes_note_file (pool, more);
+        else
+            pxi_changes_note_directory (pool);
         return describe_path (more);
     }
     if (check.kind == PXI_QUERY_CONTENT)

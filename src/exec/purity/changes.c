@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/descriptor.h"
@@ -31,8 +32,12 @@ typedef struct pxi_noted {
     char name[];
 } pxi_noted;
 
+_Atomic bool pxi_is_memoizing, pxi_has_loaded;
+_Atomic uint32_t pxi_n_strays;
+
 void pxi_changes_init (pxi_changes *changes, uint64_t seed)
 {
+    changes->n_strays = pxi_n_strays;
     pthread_mutex_init (&changes->lock, NULL);
     pxi_map_init (&changes->known, NOTED_MAX, seed);
 }
@@ -60,7 +65,9 @@ static uint64_t state_of (const pxi_noted *noted, bool *is_recent)
     struct stat status;
     *is_recent = false;
     if (!noted->is_file) {
-        const char *value = getenv (noted->name);
+        char directory[PATH_MAX];
+        const char *value =
+            *noted->name ? getenv (noted->name) : getcwd (directory, sizeof directory);
         return value ? pxi_mix_text (1, value) : 0;
     }
     if (stat (noted->name, &status) != 0)
@@ -103,12 +110,16 @@ static void note (pxi_changes *changes, const char *name, bool is_file)
     pthread_mutex_unlock (&changes->lock);
 }
 
-void pxi_changes_note_file (pxi_pool *pool, const char *path, pxi_file_access access)
+void pxi_changes_note_file (pxi_pool *pool, const char *path)
 {
-    if (access == PXI_FILE_WRITTEN)
-        pool->purity->changes.is_likely = true;
-    else if (pool->config.module->n_shared)
+    if (pool->config.module->n_shared)
         note (&pool->purity->changes, path, true);
+}
+
+/* No variable has an empty name. */
+void pxi_changes_note_directory (pxi_pool *pool)
+{
+    note (&pool->purity->changes, "", false);
 }
 
 void pxi_changes_note_variable (pxi_pool *pool, const char *name)
@@ -143,11 +154,11 @@ static void look (pxi_changes *changes)
     }
 }
 
-uint32_t pxi_purity_look (pxi_pool *pool)
+uint32_t pxi_changes_look (pxi_pool *pool)
 {
-    pxi_changes *changes = pool->purity ? &pool->purity->changes : NULL;
-    if (!changes || !changes->has_any)
-        return pxi_purity_version (pool);
+    pxi_changes *changes = &pool->purity->changes;
+    if (!changes->has_any)
+        return changes->version;
     pxi_thread *thread = pxi_thread_self ();
     const bool was_in_library = thread && thread->is_in_library;
     if (thread)
@@ -158,6 +169,35 @@ uint32_t pxi_purity_look (pxi_pool *pool)
     if (thread)
         thread->is_in_library = was_in_library;
     return changes->version;
+}
+
+void pxi_purity_look (pxi_pool *pool)
+{
+    if (!pool->purity)
+        return;
+    pxi_changes *changes = &pool->purity->changes;
+    const uint32_t n_strays = pxi_n_strays;
+    if (changes->has_foreign || changes->n_strays != n_strays) {
+        changes->has_foreign = false;
+        changes->n_strays = n_strays;
+        changes->version++;
+    }
+    pxi_changes_look (pool);
+}
+
+/* Only the task that fills a table uses its file, but all results depend on that. */
+bool pxi_purity_is_bound (const pxi_pool *pool, uint32_t task)
+{
+    const pxi_module *module = pool->config.module;
+    return pxi_has_loaded && pool->purity && module->n_shared &&
+           pxi_variables_may_write (module->variables, task);
+}
+
+/* The submitter is asked about everything that workers use. */
+void pxi_purity_hear_bound (pxi_pool *pool)
+{
+    if (pool->purity && !pool->config.is_submitter && pool->config.module->n_shared)
+        pool->purity->changes.has_foreign = true;
 }
 
 uint32_t pxi_purity_version (const pxi_pool *pool)

@@ -63,13 +63,24 @@ static bool is_fetched (const char *path)
            strspn (name, "0123456789abcdef") == PXI_DIGEST_HEX_SIZE - 1;
 }
 
-static bool belongs_to_job (const pxi_pool *pool, const char *path)
+static bool is_temporary (const pxi_pool *pool, const char *path)
 {
     const char *temporary = pool->config.temporary;
+    return temporary && is_below (path, temporary, strlen (temporary));
+}
+
+/* Return whether the file has come with the job, and never changes. */
+static bool belongs_to_job (const pxi_pool *pool, const char *path)
+{
     const pxi_files *files = pool->config.module->files;
-    return (temporary && is_below (path, temporary, strlen (temporary))) || is_fetched (path) ||
-           (files && is_below (path, files->program, files->name_at - 1)) ||
+    return is_fetched (path) || (files && is_below (path, files->program, files->name_at - 1)) ||
            strcmp (path, pool->config.module->path) == 0;
+}
+
+static bool describes_host (const char *path)
+{
+    return is_below_any (path, "/proc /sys /dev /run /var/run") &&
+           !is_below_any (path, "/dev/shm /dev/fd /dev/stdin /run/media");
 }
 
 static bool is_in_system_directory (const char *path)
@@ -83,16 +94,6 @@ static bool is_in_tmp (const char *path)
     const size_t directory = (size_t)(file_name (path) - path);
     return (directory == strlen ("/tmp/") && strncmp (path, "/tmp/", directory) == 0) ||
            (directory == strlen ("/var/tmp/") && strncmp (path, "/var/tmp/", directory) == 0);
-}
-
-/* A file that the system lacks may be the user's, as in /opt. */
-static bool belongs_to_system (const char *path, pxi_file_access how)
-{
-    if (is_below_any (path, "/dev/shm /dev/fd /dev/stdin /run/media"))
-        return false;
-    if (is_below_any (path, "/proc /sys /dev /run /var/run"))
-        return true;
-    return how != PXI_FILE_WRITTEN && is_in_system_directory (path) && access (path, F_OK) == 0;
 }
 
 /* Write the path of the shipped file of this name. */
@@ -135,11 +136,12 @@ uint64_t pxi_files_checksum (pxi_pool *pool, const char *path)
     return checksum;
 }
 
-static bool ask_facts (const pxi_user *user, const char *path, pxi_file_access access,
+/* An empty path asks only for the working directory. */
+static bool ask_facts (const pxi_user *user, const char *path, const char *what, bool only_writes,
                        pxi_path_facts *facts)
 {
-    const pxi_query question = {.kind = PXI_QUERY_FILE, .number = access};
-    pxi_bytes *answer = pxi_user_ask (user, question, path, strlen (path) + 1, path);
+    const pxi_query question = {.kind = PXI_QUERY_FILE, .number = only_writes};
+    pxi_bytes *answer = pxi_user_ask (user, question, path, strlen (path) + 1, what);
     if (!answer)
         return false;
     const size_t size = pxi_min (pxi_bytes_size (answer), sizeof *facts - 1);
@@ -253,7 +255,7 @@ static owner owner_of (const pxi_record *record, const char *path, const char *w
         return SHARED;
     pxi_path_facts_read (whole, &here);
     const bool is_own =
-        here.file.type || is_in_tmp (whole) ||
+        here.file.type || (how == PXI_FILE_PROBED && is_in_tmp (whole)) ||
         (how == PXI_FILE_WRITTEN ? here.parent.type != 0 : is_in_system_directory (whole));
     return is_own && *path == '/' ? WORKERS : SUBMITTERS;
 }
@@ -276,10 +278,11 @@ static bool use_alone (const pxi_user *user, const char *path, pxi_file_access h
         return true;
     if (how == PXI_FILE_WRITTEN)
         return refuse_write (user, path);
-    return pxi_user_refuse (user,
-                            "it reads %.120s, which %s does not share with the submitter, and %s: "
-                            "add --px-with %.120s, or use a shared file system",
-                            path, host, pxi_user_why_alone (user), path);
+    return pxi_user_refuse (
+        user,
+        "it reads %.200s, which %s does not share with the submitter, and %s: "
+        "use a shared file system, or ship each file with --px-with or peer-run --with",
+        path, host, pxi_user_why_alone (user));
 }
 
 /* ---- with the submitter ----------------------------------------------------------------------- */
@@ -294,7 +297,7 @@ static bool compare (const pxi_user *user, const char *path, pxi_file_access acc
     if (is_below_any (path, "/dev/fd /dev/stdin"))
         return pxi_user_refuse (
             user, "it reads %.200s, which other hosts do not get: pass the data as input", path);
-    if (!ask_facts (user, path, access, &there))
+    if (!ask_facts (user, path, path, access == PXI_FILE_WRITTEN && !user->updates, &there))
         return pxi_user_is_alone (user) && use_alone (user, path, access, instead);
     if (*path != '/')
         pxi_format (instead, PATH_MAX, "%s/%s", there.directory, path);
@@ -330,14 +333,6 @@ static bool make_absolute (int directory, const char *path, char whole[PATH_MAX]
            pxi_format (whole + size, PATH_MAX - (size_t)size, "/%s", path) < PATH_MAX - size;
 }
 
-static bool has_moved (pxi_pool *pool)
-{
-    pthread_mutex_lock (&pool->lock);
-    const bool moved = pool->purity->has_moved;
-    pthread_mutex_unlock (&pool->lock);
-    return moved;
-}
-
 /* While a program initializes itself, a shipped file stands for any missing one of its name. */
 static void use_unchecked (const pxi_pool *pool, const char *path, pxi_file_access how,
                            char instead[PATH_MAX])
@@ -347,42 +342,102 @@ static void use_unchecked (const pxi_pool *pool, const char *path, pxi_file_acce
         *instead = '\0';
 }
 
+/* Each host has its own directory, so a file that is missing here may be one that the root task has written. */
+static bool use_temporary (const pxi_user *user, const char *path, pxi_file_access how)
+{
+    const char *rest = path + strlen (user->pool->config.temporary);
+    if (how == PXI_FILE_WRITTEN || access (path, F_OK) == 0)
+        return true;
+    pxi_bytes *answer = pxi_user_ask (user, (pxi_query){.kind = PXI_QUERY_TEMPORARY}, rest,
+                                      strlen (rest) + 1, NULL);
+    const bool is_there = pxi_bytes_size (answer) && *(const uint8_t *)pxi_bytes_data (answer);
+    pxi_bytes_release (answer);
+    return !is_there ||
+           pxi_user_refuse (
+               user, "it reads $TMPDIR%.200s, which is missing on %s: pass the data as input", rest,
+               user->pool->config.peer_name);
+}
+
+/* A project may lie in /opt or /usr/src. */
+static bool is_in_project (const char *path, const char *directory)
+{
+    return *directory && strchr (directory + 1, '/') &&
+           is_below (path, directory, strlen (directory));
+}
+
+/* Return the directory that the submitter had when this pool first needed it; "" = it is not known. */
+static const char *first_directory (const pxi_user *user)
+{
+    pxi_purity *purity = user->pool->purity;
+    pxi_path_facts there;
+    if (purity->record)
+        return purity->record->directories[PXI_RECORD_WORK];
+    if (purity->has_directory || purity->is_unheard || !ask_facts (user, "", NULL, false, &there))
+        return purity->has_directory ? purity->directory : "";
+    pthread_mutex_lock (&user->pool->lock);
+    if (!purity->has_directory)
+        strcpy (purity->directory, there.directory);
+    purity->has_directory = true;
+    pthread_mutex_unlock (&user->pool->lock);
+    return purity->directory;
+}
+
+/* A file that the system lacks may be the user's, as may one with the name of a shipped file. */
+static bool belongs_to_system (const pxi_user *user, const char *path, pxi_file_access how)
+{
+    const pxi_record *record = user->pool->purity->record;
+    return how != PXI_FILE_WRITTEN && is_in_system_directory (path) && access (path, F_OK) == 0 &&
+           !(pxi_files_find (user->pool->config.module->files, file_name (path)) &&
+             (!record || pxi_record_is_shipped (record, path))) &&
+           !is_in_project (path, first_directory (user));
+}
+
 bool pxi_files_use (const pxi_user *user, int directory, const char *path, pxi_file_access access,
                     char instead[PATH_MAX])
 {
+    pxi_pool *pool = user->pool;
     char whole[PATH_MAX];
     *instead = '\0';
     if (!path || !*path || strnlen (path, PATH_MAX) == PATH_MAX)
         return true;
-    if (*path != '/' && (directory != AT_FDCWD || (user->flags && has_moved (user->pool)))) {
+    if (*path != '/' && (directory != AT_FDCWD || (user->flags && pool->purity->has_moved))) {
         if (!make_absolute (directory, path, whole))
             return true; /* the call fails, too */
         path = whole;
     }
     const bool is_plain = *path == '/' && !strstr (path, "/../");
-    if (is_plain && user->pool && belongs_to_job (user->pool, path))
+    const bool is_hosts = is_plain && describes_host (path);
+    const bool is_own = is_plain && pool && is_temporary (pool, path);
+    const bool reads = access != PXI_FILE_WRITTEN || user->updates;
+    if (is_plain && pool && belongs_to_job (pool, path))
         return true;
-    pxi_user_binds (user);
-    if (is_plain && belongs_to_system (path, access))
+    if (reads ? pool || !is_hosts : pool && !is_own)
+        pxi_user_binds (user);
+    if (is_hosts)
         return true;
     if (!user->flags)
-        use_unchecked (user->pool, path, access, instead);
-    else if (!compare (user, path, access, instead))
+        use_unchecked (pool, path, access, instead);
+    else if (is_own ? !use_temporary (user, path, access)
+                    : !(is_plain && belongs_to_system (user, path, access)) &&
+                          !compare (user, path, access, instead))
         return false;
-    if (user->pool)
-        pxi_changes_note_file (user->pool, *instead ? instead : path, access);
+    if (pool && access == PXI_FILE_WRITTEN)
+        pool->purity->changes.is_likely = true;
+    if (pool && reads)
+        pxi_changes_note_file (pool, *instead ? instead : path);
     return true;
 }
 
 bool pxi_files_directory (const pxi_user *user, char path[PATH_MAX])
 {
+    const pxi_purity *purity = user->pool->purity;
     pxi_path_facts there;
-    if (has_moved (user->pool))
+    if (purity->has_moved)
         return false;
-    const char *directory = ask_facts (user, "/", PXI_FILE_PROBED, &there) ? there.directory
-                            : pxi_user_is_alone (user)
-                                ? user->pool->purity->record->directories[PXI_RECORD_WORK]
-                                : "";
+    const char *directory =
+        ask_facts (user, "", "the current directory", false, &there) ? there.directory
+        : pxi_user_is_alone (user) ? purity->record->directories[PXI_RECORD_WORK]
+                                   : "";
     pxi_format (path, PATH_MAX, "%s", directory);
     return *path != '\0';
 }
@@ -408,9 +463,9 @@ bool pxi_files_connect (const pxi_user *user, const void *address, size_t size)
     const char *path = to.ss_family == AF_UNIX && *name ? name : "/proc/self/ns/net";
     pxi_user_binds (user);
     if (!user->flags || pxi_user_is_homeless (user) ||
-        (to.ss_family != AF_UNIX && !is_loopback (&to)) || belongs_to_job (user->pool, path))
+        (to.ss_family != AF_UNIX && !is_loopback (&to)) || is_temporary (user->pool, path))
         return true;
-    if (!ask_facts (user, path, PXI_FILE_PROBED, &there))
+    if (!ask_facts (user, path, path, false, &there))
         return false;
     pxi_path_facts_read (path, &here);
     return (there.file.type == here.file.type && (!here.file.type || there.kernel == here.kernel) &&

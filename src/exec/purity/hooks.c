@@ -2,25 +2,25 @@
  * to lead to the functions here, which works in any process that runs tasks. A thread that runs none passes through.
  *
  * All parameters of these functions are integers or pointers, so one signature serves them all. */
-#include "exec/purity/state.h"
+#include "exec/purity/calls.h"
 
 #include <dlfcn.h>
 #include <errno.h>
-#include <fcntl.h>
-#include <locale.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <threads.h>
 #include <unistd.h>
 
-#include "base/print.h"
 #include "exec/fiber.h"
 #include "exec/pool.h"
-#include "exec/purity/hooked.h"
 #include "module/imports.h"
 
-enum { ARGUMENTS = 7 };
+enum {
+    STACK_SIZE = 128 << 10,     /* that a watched call may need */
+    LARGE_STACK_SIZE = 1 << 20, /* has room for that */
+};
+typedef pxi_hooked_call call;
 typedef long any_fn (long, long, long, long, long, long, long);
 
 #define NUMBER(name, ...) HOOK_##name,
@@ -34,208 +34,12 @@ static struct {
     _Atomic uint64_t n_loads; /* when all files were last redirected */
     bool has_failed;
     any_fn *_Atomic originals[N_HOOKS];
+    _Atomic bool is_library; /* this code is not a part of the program's own file */
 } all = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
+static _Thread_local __attribute__ ((tls_model ("initial-exec"))) bool is_deciding;
+
 /* ---- calls ------------------------------------------------------------------------------------ */
-
-/* A call of a watched function. */
-typedef struct call {
-    const pxi_hook *hook;
-    pxi_user user;
-    long arguments[ARGUMENTS];
-    long result;             /* if the function is not called */
-    char paths[2][PATH_MAX]; /* that it gets instead of the task's */
-} call;
-
-static pxi_file_access access_of (pxi_hook_kind kind, long next)
-{
-    const char *mode = (const char *)next;
-    if (kind == PXI_HOOK_OPENS && (next & O_PATH))
-        return PXI_FILE_PROBED;
-    if (kind == PXI_HOOK_OPENS)
-        return next & (O_ACCMODE | O_CREAT | O_TRUNC) ? PXI_FILE_WRITTEN : PXI_FILE_READ;
-    if (kind == PXI_HOOK_OPENS_STREAM)
-        return mode && (*mode != 'r' || strchr (mode, '+')) ? PXI_FILE_WRITTEN : PXI_FILE_READ;
-    return kind == PXI_HOOK_PROBES                            ? PXI_FILE_PROBED
-           : kind == PXI_HOOK_READS || kind == PXI_HOOK_WALKS ? PXI_FILE_READ
-                                                              : PXI_FILE_WRITTEN;
-}
-
-/* A template is filled in where it is, and a walk reports the paths as it was given them. */
-static bool use_path (call *one, pxi_hook_kind kind, int index, bool has_directory, char *instead)
-{
-    long *argument = &one->arguments[index];
-    const char *path = (const char *)*argument;
-    char own[PATH_MAX];
-    if (kind == PXI_HOOK_OPENS && (argument[1] & O_TMPFILE) == O_TMPFILE)
-        return true;
-    if (!pxi_files_use (&one->user, has_directory ? (int)argument[-1] : AT_FDCWD, path,
-                        access_of (kind, argument[1]), instead))
-        return false;
-    if (!*instead)
-        return true;
-    if (kind != PXI_HOOK_FILLS && kind != PXI_HOOK_WALKS) {
-        *argument = (long)instead;
-        return true;
-    }
-    const size_t size = getcwd (own, sizeof own) ? strlen (own) : 0;
-    return !one->user.flags ||
-           (size && !strncmp (own, instead, size) && !strcmp (instead + size + 1, path)) ||
-           pxi_user_refuse (&one->user,
-                            "it calls %s () with the relative path %.200s: give it an absolute one",
-                            one->hook->name, path);
-}
-
-static bool use_paths (call *one)
-{
-    const pxi_hook *hook = one->hook;
-    return use_path (one, hook->kind, hook->path, hook->has_directory, one->paths[0]) &&
-           (!hook->other_path ||
-            use_path (one, PXI_HOOK_WRITES, hook->other_path, hook->has_directory, one->paths[1]));
-}
-
-/* A pattern reads the directory before its first wildcard. */
-static bool use_pattern (call *one)
-{
-    const char *pattern = (const char *)one->arguments[0];
-    char directory[PATH_MAX];
-    const char *slash = memrchr (pattern, '/', strcspn (pattern, "*?[{"));
-    pxi_format (directory, sizeof directory, "%.*s.", slash ? (int)(slash - pattern) + 1 : 0,
-                pattern);
-    one->arguments[0] = (long)directory;
-    const bool may_call = use_path (one, PXI_HOOK_WALKS, 0, false, one->paths[0]);
-    one->arguments[0] = (long)pattern;
-    return may_call;
-}
-
-static bool use_system_call (call *one)
-{
-    const long number = one->arguments[0];
-    if (number == SYS_openat || number == SYS_statx || number == SYS_faccessat)
-        return use_path (one, number == SYS_openat ? PXI_HOOK_OPENS : PXI_HOOK_PROBES, 2, true,
-                         one->paths[0]);
-#ifdef SYS_open
-    if (number == SYS_open || number == SYS_stat || number == SYS_lstat || number == SYS_access)
-        return use_path (one, number == SYS_open ? PXI_HOOK_OPENS : PXI_HOOK_PROBES, 1, false,
-                         one->paths[0]);
-#endif
-    return true;
-}
-
-static bool tell_directory (call *one)
-{
-    const bool has_arguments = strcmp (one->hook->name, "get_current_dir_name") != 0;
-    char *to = has_arguments ? (char *)one->arguments[0] : NULL;
-    if (!pxi_files_directory (&one->user, one->paths[0]))
-        return true;
-    errno = ERANGE;
-    if (!to || strlen (one->paths[0]) < (size_t)one->arguments[1])
-        one->result = (long)(to ? strcpy (to, one->paths[0]) : strdup (one->paths[0]));
-    return false;
-}
-
-/* A task that the submitter cannot run may change the process that it has on the worker. */
-static bool change_process (call *one)
-{
-    pxi_pool *pool = one->user.pool;
-    if (!pxi_user_is_homeless (&one->user))
-        return pxi_user_refuse (&one->user,
-                                "it calls %s (), which changes the whole process: call "
-                                "that before the job",
-                                one->hook->name);
-    pxi_user_marks_process (&one->user);
-    pthread_mutex_lock (&pool->lock);
-    pool->purity->has_moved |= strstr (one->hook->name, "chdir") != NULL;
-    pool->purity->sets_environment |= strstr (one->hook->name, "env") != NULL;
-    pthread_mutex_unlock (&pool->lock);
-    return true;
-}
-
-/* Many programs do not test the result of popen (), and their crash would end a worker that runs tasks itself. */
-static bool start_process (call *one)
-{
-    if (pxi_user_is_homeless (&one->user))
-        return true;
-    pxi_user_refuse (&one->user,
-                     "it starts a process with %s (), whose files cannot be compared: "
-                     "use peer-run for commands, or choose hosts with --px-need or --px-not-here",
-                     one->hook->name);
-    if (one->hook != &hooks[HOOK_popen])
-        return false;
-    const bool is_written = *(const char *)one->arguments[1] == 'w';
-    one->arguments[0] = (long)(is_written ? "cat >/dev/null" : "exit 127");
-    return true;
-}
-
-static bool use_generator (call *one)
-{
-    _Atomic bool *is_seeded = one->user.task ? &one->user.task->fiber->run->is_seeded
-                                             : &one->user.pool->purity->is_seeded;
-    if (one->hook->kind == PXI_HOOK_SEEDS)
-        *is_seeded = one->user.pool->purity->is_seeded = true;
-    else if (!*is_seeded)
-        pxi_user_refuse (&one->user,
-                         "it calls %s (), whose state differs between processes: seed a "
-                         "generator in the task, from its input",
-                         one->hook->name);
-    return true;
-}
-
-/* Return whether the function is to be called, in a run that is checked. */
-static bool use_process (call *one)
-{
-    switch (one->hook->kind) {
-    case PXI_HOOK_STARTS:
-        return start_process (one);
-    case PXI_HOOK_CHANGES:
-        return change_process (one);
-    case PXI_HOOK_TELLS_DIRECTORY:
-        return tell_directory (one);
-    case PXI_HOOK_USES_ZONE:
-        pxi_settings_use_zone (&one->user);
-        return true;
-    case PXI_HOOK_USES_CXX_LOCALE:
-        pxi_settings_use_cxx_locale (&one->user);
-        return true;
-    default:
-        return use_generator (one);
-    }
-}
-
-/* Return whether the function is to be called. Calls that cannot fail are made even if their run is refused. */
-static bool use (call *one)
-{
-    const pxi_hook_kind kind = one->hook->kind;
-    const char *text = (const char *)one->arguments[kind == PXI_HOOK_CHOOSES_LOCALE];
-    char *value;
-    if (kind <= PXI_HOOK_FILLS)
-        return use_paths (one);
-    if (kind == PXI_HOOK_MATCHES || kind == PXI_HOOK_CALLS_KERNEL)
-        return kind == PXI_HOOK_MATCHES ? use_pattern (one) : use_system_call (one);
-    if (!one->user.pool)
-        return true;
-    if (kind == PXI_HOOK_CONNECTS)
-        return !one->arguments[1] || pxi_files_connect (&one->user, (const void *)one->arguments[1],
-                                                        (uint32_t)one->arguments[2]);
-    if (kind == PXI_HOOK_READS_ENVIRONMENT) {
-        const bool is_replaced = pxi_settings_read (&one->user, text, &value);
-        one->result = is_replaced ? (long)value : 0;
-        return !is_replaced;
-    }
-    if (kind == PXI_HOOK_CHOOSES_LOCALE) {
-        if (text)
-            pxi_settings_choose_locale (&one->user, text);
-        return true;
-    }
-    if (kind != PXI_HOOK_USES_CXX_LOCALE && kind != PXI_HOOK_SEEDS &&
-        !(kind == PXI_HOOK_DRAWS && one->user.task && one->user.task->fiber->run->is_seeded))
-        pxi_user_binds (&one->user);
-    if (kind == PXI_HOOK_STARTS || kind == PXI_HOOK_CHANGES)
-        one->user.pool->purity->changes.is_likely = true;
-    if (kind == PXI_HOOK_SEEDS || one->user.flags)
-        return use_process (one);
-    return true;
-}
 
 /* Return the task of the calling thread; NULL = it has none. */
 static px_task *current_task (void)
@@ -253,14 +57,20 @@ static bool is_watched (size_t index, long first)
     if (index == HOOK_dlopen &&
         (!first || !strchr ((char *)first, '/') || strchr ((char *)first, '$')))
         return false;
-    return current_task () ||
-           (!pxi_thread_self () && (pxi_claim_has_thread () || pxi_files_are_offered ()));
+    if (is_deciding || (index == HOOK_syscall && !pxi_hooked_call_has_path (first)))
+        return false;
+    if (pxi_thread_self ())
+        return current_task ();
+    /* Any thread but the first may belong to a pool of the program, to which tasks give work. */
+    return pxi_claim_has_thread () || pxi_files_are_offered () ||
+           (pxi_is_memoizing && all.is_library && syscall (SYS_gettid) != getpid ());
 }
 
-/* A thread that has outlived its pool may work for the tasks of any other. */
 static bool use_in_thread (call *one)
 {
     pxi_pool *pool;
+    int could_cancel;
+    pthread_setcancelstate (PTHREAD_CANCEL_DISABLE, &could_cancel);
     pxi_claim *claim = pxi_claim_enter (&pool);
     const bool is_forked = pool && !pxi_origin_is_here (pool->config.origin);
     one->user = (pxi_user){0};
@@ -269,9 +79,11 @@ static bool use_in_thread (call *one)
         one->user = pxi_user_of (pool, NULL, &pool->purity->trail);
         pthread_mutex_unlock (&pool->lock);
     }
-    pxi_n_bound_by_threads += !pool && pxi_claim_has_thread ();
-    const bool may_call = is_forked || use (one);
+    is_deciding = true;
+    const bool may_call = is_forked || pxi_hooked_call_use (one);
+    is_deciding = false;
     pxi_claim_leave (claim);
+    pthread_setcancelstate (could_cancel, NULL);
     return may_call;
 }
 
@@ -286,7 +98,7 @@ static bool decide (call *one)
     if (task) {
         one->user = pxi_user_of (task->fiber->pool, task, &task->fiber->run->trail);
         task->fiber->thread->is_in_library = true;
-        may_call = use (one);
+        may_call = pxi_hooked_call_use (one);
         task->fiber->thread->is_in_library = false;
     } else {
         may_call = use_in_thread (one);
@@ -298,6 +110,19 @@ static bool decide (call *one)
     return may_call;
 }
 
+/* Return attributes whose stack has room for watched calls, which may be those in `copy`. */
+static const pthread_attr_t *enlarge_stack (const pthread_attr_t *given, pthread_attr_t *copy)
+{
+    void *lowest;
+    size_t size;
+    /* Without a stack of the caller's own, glibc reports one that ends at address 0. */
+    if (!given || pthread_attr_getstack (given, &lowest, &size) != 0 || !size ||
+        size >= LARGE_STACK_SIZE || (uintptr_t)lowest + size)
+        return given;
+    *copy = *given;
+    return pthread_attr_setstacksize (copy, size + STACK_SIZE) == 0 ? copy : given;
+}
+
 static long start_thread (size_t index, long *given)
 {
     const px_task *task = current_task ();
@@ -306,6 +131,9 @@ static long start_thread (size_t index, long *given)
     if ((task || pxi_claim_has_thread ()) &&
         !(beginning = pxi_claim_pass_on (task ? task->fiber->pool : NULL, given + hook->path)))
         return hook->failure;
+    pthread_attr_t attributes;
+    if (index == HOOK_pthread_create)
+        given[1] = (long)enlarge_stack ((const pthread_attr_t *)given[1], &attributes);
     const int error = (int)all.originals[index](given[0], given[1], given[2], given[3], 0, 0, 0);
     if (error && beginning)
         pxi_claim_take_back (beginning);
@@ -361,6 +189,7 @@ static double hook_real_drand48 (void)
 typedef struct installing {
     uint64_t n_loads;
     uintptr_t executor; /* an address in px_exec or px_program.so; 0 = this is no executor */
+    uintptr_t allocator, clock; /* functions that this library calls with its locks held */
     const struct dl_phdr_info *object;
     pxi_import_fn *take;
     bool is_imported[N_HOOKS];
@@ -380,6 +209,9 @@ static bool is_exempt (const installing *in, const struct dl_phdr_info *object)
         if (strncmp (name, prefixes[i], strlen (prefixes[i])) == 0)
             return true;
     }
+    if (*name && (pxi_segment_at (object, PT_LOAD, in->allocator) ||
+                  pxi_segment_at (object, PT_LOAD, in->clock)))
+        return true;
     return in->executor && (pxi_segment_at (object, PT_LOAD, in->executor) ||
                             pxi_segment_at (object, PT_LOAD, (uintptr_t)hooks));
 }
@@ -422,6 +254,8 @@ static int visit_object (struct dl_phdr_info *object, size_t size, void *context
 {
     installing *in = context;
     in->object = object;
+    if (!*object->dlpi_name)
+        all.is_library = !pxi_segment_at (object, PT_LOAD, (uintptr_t)hooks);
     in->is_outdated = object->dlpi_adds + object->dlpi_subs != in->n_loads;
     if (!in->is_outdated && !is_exempt (in, object))
         pxi_imports_each (object, in->take, in);
@@ -436,6 +270,8 @@ static void find_originals (installing *in)
 {
     Dl_info own;
     in->executor = pxi_imports_function ("px_exec_victims");
+    in->allocator = pxi_imports_function ("malloc");
+    in->clock = pxi_imports_function ("clock_gettime");
     /* The tables are about to lead into this library, so it must never be unloaded. */
     if (!in->executor && dladdr (hooks, &own) &&
         !dlopen (own.dli_fname, RTLD_LAZY | RTLD_NOLOAD | RTLD_NODELETE))

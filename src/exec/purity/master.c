@@ -20,11 +20,11 @@ bool pxi_purity_init (pxi_pool *pool)
         return false;
     }
     pool->purity = purity;
+    purity->first_locale = pxi_settings_locale_key ();
     pxi_changes_init (&purity->changes, pool->config.id_base);
     pxi_map_init (&purity->checksums, EXPORTED_MAX, pool->config.id_base);
     if (pool->config.is_submitter)
-        purity->trail.flags = PXI_TRAIL_CHECKED |
-                              (pxi_settings_have_locale () ? PXI_TRAIL_LOCALE : 0) |
+        purity->trail.flags = PXI_TRAIL_CHECKED | (purity->first_locale ? PXI_TRAIL_LOCALE : 0) |
                               (pool->config.is_left ? PXI_TRAIL_HOMELESS : 0);
     else if (pool->config.record_size)
         purity->record = pxi_record_read (pool->config.record, pool->config.record_size);
@@ -53,7 +53,7 @@ void pxi_purity_fini (pxi_pool *pool)
 
 uint64_t pxi_purity_locale_key (const pxi_pool *pool)
 {
-    return pool->purity ? pool->purity->locale_key : 0;
+    return pool->purity ? pxi_settings_locale_key () ^ pool->purity->nonce : 0;
 }
 
 pxi_task_purity *pxi_purity_of_task (pxi_pool *pool, uint32_t task)
@@ -81,8 +81,10 @@ void pxi_purity_mark (pxi_pool *pool, const pxi_item *item, bool is_new_branch,
     const bool is_phase = is_new_branch && !item->owner->item->owner;
     if (pool->config.is_submitter)
         trail->flags = pool->purity->trail.flags;
+    if (pool->config.is_submitter && pxi_settings_locale_key () != pool->purity->first_locale)
+        trail->flags |= PXI_TRAIL_NEW_LOCALE;
     trail->flags |= is_homeless ? PXI_TRAIL_HOMELESS : 0;
-    trail->changes = before && !is_phase ? pxi_purity_version (pool) : pxi_purity_look (pool);
+    trail->changes = before && !is_phase ? pxi_purity_version (pool) : pxi_changes_look (pool);
     trail->version =
         before && before->task == attempt->task && before->trail.flags && !is_phase
             ? before->trail.version
@@ -115,11 +117,11 @@ void pxi_purity_keep (pxi_pool *pool, const pxi_item *item, const px_failure *re
 
 bool pxi_purity_keeps_any (const pxi_pool *pool)
 {
-    return pool->purity && pool->purity->keeps_any;
+    return pool->purity && (pool->purity->keeps_any || pool->purity->keeps_all);
 }
 
 bool pxi_purity_keeps (const pxi_pool *pool, uint32_t task)
 {
     return pxi_purity_keeps_any (pool) && task < pool->config.module->n_tasks &&
-           pool->purity->tasks[task].is_kept;
+           (pool->purity->keeps_all || pool->purity->tasks[task].is_kept);
 }

@@ -23,8 +23,12 @@ void pxi_purity_fini (pxi_pool *pool);
 
 /* Return a number that rises when a file or setting that tasks have read is found to have changed. */
 uint32_t pxi_purity_version (const pxi_pool *pool);
-/* Look for such changes first. */
-uint32_t pxi_purity_look (pxi_pool *pool);
+/* Look for such changes, before a task that is not memoized asks for results. */
+void pxi_purity_look (pxi_pool *pool);
+/* Return whether a result of the task may depend on a file or setting that another task has used. */
+bool pxi_purity_is_bound (const pxi_pool *pool, uint32_t task);
+/* Note that another peer has computed a result that is bound to the job. */
+void pxi_purity_hear_bound (pxi_pool *pool);
 /* Return a number for the locale of the pool's tasks; 0 = it is "C". */
 uint64_t pxi_purity_locale_key (const pxi_pool *pool);
 

@@ -95,8 +95,11 @@ bool pxi_user_counts (const pxi_user *user)
 /* --verify lets bound results differ, so none is bound without need. */
 void pxi_user_binds (const pxi_user *user)
 {
-    if (!user->pool || !user->pool->config.module->n_shared)
+    if (user->pool ? !user->pool->config.module->n_shared : !pxi_is_memoizing)
         return;
+    pxi_n_strays += !user->pool;
+    if (!user->task || user->task->item->owner || run_of (user)->trail.n_hops)
+        pxi_has_loaded = true;
     if (user->task)
         pxi_fiber_bind (user->task->fiber);
     else
@@ -145,7 +148,7 @@ pxi_bytes *pxi_user_ask (const pxi_user *user, pxi_query question, const void *m
                          const char *what)
 {
     pxi_bytes *answer = NULL;
-    const bool is_recorded = question.kind != PXI_QUERY_VARIABLES;
+    const bool is_recorded = question.kind >= PXI_QUERY_FILE;
     const px_err err = is_recorded && pxi_user_is_alone (user)
                            ? PX_ESTATE
                            : ask (user, question, more, size, &answer);
@@ -157,6 +160,8 @@ pxi_bytes *pxi_user_ask (const pxi_user *user, pxi_query question, const void *m
         return question.kind >= PXI_QUERY_ENVIRONMENT
                    ? pxi_record_answer (user, question.kind, more)
                    : NULL;
+    if (err == PX_ESTATE && !what)
+        return NULL;
     if (err == PX_ESTATE && question.kind == PXI_QUERY_VARIABLES &&
         pxi_variables_watch_sent (user->pool->config.module->variables, question.task))
         return NULL;
@@ -164,7 +169,7 @@ pxi_bytes *pxi_user_ask (const pxi_user *user, pxi_query question, const void *m
         make_void (user);
     else
         pxi_user_refuse (user, "it uses %.200s, which %s cannot compare with the submitter's: %s",
-                         what, user->pool->config.peer_name,
+                         what ? what : "files", user->pool->config.peer_name,
                          err == PX_ESTATE ? "give the hosts a cluster key" : px_err_text (err));
     return NULL;
 }
@@ -289,6 +294,9 @@ static void begin_checks (const pxi_user *user)
     if (!pxi_hooks_install ())
         pxi_user_refuse (user, "the files that it uses cannot be watched on %s",
                          pool->config.peer_name);
+    else if (user->flags & PXI_TRAIL_NEW_LOCALE)
+        pxi_user_refuse (
+            user, "it runs in a locale that a task has set: call setlocale () before the job");
     else if (pxi_settings_use_locale (user) && has_variables (pool, run_of (user)))
         compare_variables (user);
 }
@@ -297,10 +305,10 @@ static void begin_checks (const pxi_user *user)
 static void begin_memoizing (pxi_pool *pool, const pxi_pool_run *run)
 {
     pool->shares_nothing = !pxi_hooks_install ();
-    if (!run->trail.n_hops || !pool->purity->locale_key)
-        pool->purity->locale_key =
-            pxi_settings_locale_key (run->trail.n_hops ? 0 : pxi_system_seed ());
-    pxi_purity_look (pool);
+    pxi_is_memoizing = true;
+    if (!run->trail.n_hops && !pxi_settings_is_cxx_classic ())
+        pool->purity->nonce = pxi_system_seed ();
+    pxi_changes_look (pool);
 }
 
 bool pxi_purity_begin_run (px_task *root)
@@ -363,6 +371,13 @@ static void replace_outcome (pxi_pool *pool, pxi_item *root)
         pxi_failures_add (&root->failures, &failure, 0);
 }
 
+static bool has_left_traces (const pxi_pool *pool, const pxi_pool_run *run)
+{
+    return pool->purity->keeps_all ||
+           pxi_variables_lenient_key (pool->config.module->variables, run->task) !=
+               pool->config.variables_key;
+}
+
 void pxi_purity_end_run (pxi_pool *pool, pxi_item *root)
 {
     pxi_pool_run *run = root->run;
@@ -370,6 +385,9 @@ void pxi_purity_end_run (pxi_pool *pool, pxi_item *root)
         return;
     if (!run->trail.n_hops && run->has_started && pxi_purity_is_reference (pool, &run->trail))
         pxi_variables_end_job (pool->config.module->variables);
+    if (pool->purity->is_heir && !run->trail.n_hops && has_left_traces (pool, run))
+        pxi_settings_spend_process ();
+    root->bound |= run->trail.n_hops && run->has_started && pxi_purity_is_bound (pool, run->task);
     const bool is_watched = run->has_started && has_variables (pool, run);
     const bool has_changed =
         is_watched && !pxi_variables_are_unchanged (pool->config.module->variables,

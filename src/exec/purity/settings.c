@@ -20,6 +20,7 @@ typedef struct pxi_setting {
     char *value;      /* NULL = unset */
     uint32_t changes; /* this and the next: of the run that has asked */
     uint64_t heir;
+    bool is_own; /* a task has set it here, and the other fields are unused */
     char name[];
 } pxi_setting;
 
@@ -32,6 +33,7 @@ typedef struct kept_value {
 static struct {
     pthread_mutex_t lock;
     bool is_owned;
+    _Atomic bool is_spent;
     uint32_t n_with_locale, n_with_zone; /* pools that rely on them */
     kept_value *values;
 } process = {.lock = PTHREAD_MUTEX_INITIALIZER};
@@ -41,6 +43,16 @@ void pxi_purity_own_process (void)
     pthread_mutex_lock (&process.lock);
     process.is_owned = true;
     pthread_mutex_unlock (&process.lock);
+}
+
+void pxi_settings_spend_process (void)
+{
+    process.is_spent = true;
+}
+
+bool pxi_purity_has_spent_process (void)
+{
+    return process.is_spent;
 }
 
 void pxi_settings_fini (pxi_pool *pool)
@@ -55,11 +67,6 @@ void pxi_settings_fini (pxi_pool *pool)
 }
 
 /* ---- the settings of this process ------------------------------------------------------------- */
-
-bool pxi_settings_have_locale (void)
-{
-    return strcmp (setlocale (LC_ALL, NULL), "C") != 0;
-}
 
 /* Return whether std::locale::global () was not called with another locale. */
 bool pxi_settings_is_cxx_classic (void)
@@ -81,10 +88,10 @@ bool pxi_settings_is_cxx_classic (void)
     return is_classic;
 }
 
-uint64_t pxi_settings_locale_key (uint64_t nonce)
+uint64_t pxi_settings_locale_key (void)
 {
-    const uint64_t key = nonce && !pxi_settings_is_cxx_classic () ? nonce : 0;
-    return pxi_settings_have_locale () ? pxi_mix_text (key, setlocale (LC_ALL, NULL)) : key;
+    const char *name = setlocale (LC_ALL, NULL);
+    return strcmp (name, "C") != 0 ? pxi_mix_text (0, name) : 0;
 }
 
 /* Return a checksum of the offsets from UTC, four times in each year from 1970 to 2100. */
@@ -225,6 +232,39 @@ static pxi_setting *fetch (const pxi_user *user, const char *name)
     return setting;
 }
 
+static bool is_own (const pxi_setting *setting, const char *name)
+{
+    while (setting && (!setting->is_own || strcmp (setting->name, name) != 0))
+        setting = setting->next;
+    return setting != NULL;
+}
+
+static void add_setting (pxi_pool *pool, pxi_setting *setting)
+{
+    pthread_mutex_lock (&pool->lock);
+    setting->next = pool->purity->settings;
+    pool->purity->settings = setting;
+    pthread_mutex_unlock (&pool->lock);
+}
+
+bool pxi_settings_take_over (const pxi_user *user, const char *text)
+{
+    const size_t size = strcspn (text, "=");
+    pxi_setting *setting = calloc (1, sizeof *setting + size + 1);
+    if (!setting)
+        return pxi_user_refuse (user, "it sets an environment variable, and memory is short");
+    setting->is_own = true;
+    memcpy (setting->name, text, size);
+    pthread_mutex_lock (&user->pool->lock);
+    const bool is_known = is_own (user->pool->purity->settings, setting->name);
+    pthread_mutex_unlock (&user->pool->lock);
+    if (is_known)
+        free (setting);
+    else
+        add_setting (user->pool, setting);
+    return true;
+}
+
 bool pxi_settings_read (const pxi_user *user, const char *name, char **value)
 {
     pxi_pool *pool = user->pool;
@@ -237,19 +277,14 @@ bool pxi_settings_read (const pxi_user *user, const char *name, char **value)
         return false;
     pthread_mutex_lock (&pool->lock);
     pxi_setting *setting = pool->purity->settings;
-    const bool may_be_own = pool->purity->sets_environment;
     pthread_mutex_unlock (&pool->lock);
-    if (may_be_own && getenv (name))
+    if (is_own (setting, name))
         return false;
     while (setting && (setting->changes != user->changes || setting->heir != user->heir ||
                        strcmp (setting->name, name) != 0))
         setting = setting->next;
-    if (!setting && (setting = fetch (user, name))) {
-        pthread_mutex_lock (&pool->lock);
-        setting->next = pool->purity->settings;
-        pool->purity->settings = setting;
-        pthread_mutex_unlock (&pool->lock);
-    }
+    if (!setting && (setting = fetch (user, name)))
+        add_setting (pool, setting);
     *value = setting ? setting->value : NULL;
     return true;
 }
@@ -337,7 +372,11 @@ bool pxi_settings_use_zone (const pxi_user *user)
 {
     pxi_purity *purity = user->pool->purity;
     uint64_t sum;
-    if (purity->has_zone)
+    pthread_mutex_lock (&user->pool->lock);
+    const bool is_known = (purity->has_zone && purity->zone_changes == user->changes) ||
+                          is_own (purity->settings, "TZ");
+    pthread_mutex_unlock (&user->pool->lock);
+    if (is_known)
         return true;
     pxi_bytes *answer = ask (user, PXI_QUERY_ZONE, "", sizeof sum, "the time zone");
     if (!answer)
@@ -346,10 +385,12 @@ bool pxi_settings_use_zone (const pxi_user *user)
     memcpy (&sum, pxi_bytes_data (answer), sizeof sum);
     pthread_mutex_lock (&process.lock);
     const bool is_same = sum_of_zone () == sum;
-    const bool is_set = is_same || (process.is_owned && !process.n_with_zone &&
+    const bool is_set = is_same || (process.is_owned && process.n_with_zone == purity->has_zone &&
                                     setenv ("TZ", name, 1) == 0 && sum_of_zone () == sum);
     process.n_with_zone += is_set && !atomic_exchange (&purity->has_zone, true);
     pthread_mutex_unlock (&process.lock);
+    if (is_set)
+        purity->zone_changes = user->changes;
     if (!is_same)
         pxi_user_marks_process (user);
     if (!is_set)

@@ -12,8 +12,9 @@
 /* Each with what follows the question, and with its answer. */
 typedef enum pxi_query_kind {
     PXI_QUERY_VARIABLES, /* their description, and void_ns as `number`: a pxi_query_verdict, and a list or reason */
-    PXI_QUERY_FILE,        /* a path, and a pxi_file_access as `number`: pxi_path_facts */
-    PXI_QUERY_CONTENT,     /* a path: one byte, 1 = the file has the checksum `number` */
+    PXI_QUERY_TEMPORARY, /* a path within the temporary directory: one byte, 1 = the file exists */
+    PXI_QUERY_FILE,      /* a path, and as `number` 1 if it is only written: pxi_path_facts */
+    PXI_QUERY_CONTENT,   /* a path: one byte, 1 = the file has the checksum `number` */
     PXI_QUERY_ENVIRONMENT, /* a name: a pxi_setting_kind as one byte, and the value */
     PXI_QUERY_LOCALE,      /* its name */
     PXI_QUERY_CXX_LOCALE,  /* one byte, 1 = it is the classic one */
@@ -54,12 +55,14 @@ typedef struct pxi_task_purity {
 typedef struct pxi_changes {
     _Atomic uint32_t version;
     _Atomic bool has_any;
-    _Atomic bool is_likely; /* a task has written to a file since the last look */
-    pthread_mutex_t lock;   /* protects the rest */
+    _Atomic bool has_foreign; /* a result depends on things that only another pool has noted */
+    _Atomic bool is_likely;   /* a task has written to a file since the last look */
+    pthread_mutex_t lock;     /* protects the rest */
     struct pxi_noted *all;
-    pxi_map known;   /* their names */
-    bool has_gaps;   /* memory was short */
-    uint64_t due_ns; /* of the next look, if they are many */
+    pxi_map known;             /* their names */
+    bool has_gaps;             /* memory was short */
+    _Atomic uint32_t n_strays; /* pxi_n_strays at the last look */
+    uint64_t due_ns;           /* of the next look, if they are many */
 } pxi_changes;
 
 typedef struct pxi_claim pxi_claim;
@@ -69,16 +72,21 @@ typedef struct pxi_purity {
     pxi_trail trail; /* at the submitter that of subtasks that leave, else of the last run */
     pxi_claim *claim;
     pxi_changes changes;
-    _Atomic uint64_t locale_key;
-    _Atomic bool is_heir; /* the pool runs the job's root after a failover */
+    _Atomic uint64_t nonce; /* for a locale that has no name; 0 = the locale has one */
+    uint64_t first_locale;  /* key of the submitter's, when the job began */
+    _Atomic bool is_heir;   /* the pool runs the job's root after a failover */
     uint32_t n_answering;
     bool keeps_any;
-    pxi_map checksums; /* of files, by their identities */
+    _Atomic bool keeps_all; /* a task has changed the process */
+    pxi_map checksums;      /* of files, by their identities */
     /* At a worker. */
     struct pxi_record *record; /* NULL = the job has none */
     _Atomic bool is_unheard;   /* the submitter takes no questions from this host */
-    bool has_once, has_marked, has_moved, sets_environment;
-    _Atomic bool has_locale, has_zone, has_cxx_locale, is_seeded;
+    bool has_once, has_marked;
+    _Atomic uint32_t zone_changes; /* of the run that has last compared the time zone */
+    _Atomic bool has_directory;
+    char directory[PATH_MAX]; /* the submitter's, when it was first asked; "" = not known */
+    _Atomic bool has_moved, has_locale, has_zone, has_cxx_locale, is_seeded;
     struct pxi_setting *settings; /* the submitter's, as far as tasks have read them */
     pxi_task_purity *tasks;       /* NULL until one is needed */
 } pxi_purity;
@@ -90,13 +98,15 @@ typedef struct pxi_user {
     uint32_t flags; /* of the trail, as are the next two; 0 = the run is not checked */
     uint32_t changes;
     uint64_t heir;
+    bool updates; /* it can also read the file that it opens for writing */
 } pxi_user;
 
 /* With the lock, unless there is a task. */
 static inline pxi_user pxi_user_of (pxi_pool *pool, px_task *task, const pxi_trail *trail)
 {
     const bool is_checked = !pool->config.is_submitter && (trail->flags & PXI_TRAIL_CHECKED);
-    return (pxi_user){pool, task, is_checked ? trail->flags : 0, trail->changes, trail->heir};
+    return (pxi_user){pool,           task,        is_checked ? trail->flags : 0,
+                      trail->changes, trail->heir, false};
 }
 
 /* Return whether the submitter cannot run the task. */
@@ -129,8 +139,8 @@ pxi_task_purity *pxi_purity_of_task (pxi_pool *pool, uint32_t task);
 
 /* ---- runs.c ----------------------------------------------------------------------------------- */
 
-/* Ask the submitter about something that people know as `what`. NULL = there is no answer: unless the user is alone,
- * its run then no longer counts. */
+/* Ask the submitter about something that people know as `what`. NULL = there is no answer: unless the user is alone, or
+ * `what` is NULL and the hosts have no key, its run then no longer counts. */
 pxi_bytes *pxi_user_ask (const pxi_user *user, pxi_query question, const void *more, size_t size,
                          const char *what);
 /* Refuse the user's run, for a reason such as "it reads ...". An executor process may exit here, so that the task does
@@ -190,13 +200,15 @@ bool pxi_settings_use_locale (const pxi_user *user);
 bool pxi_settings_choose_locale (const pxi_user *user, const char *name);
 bool pxi_settings_use_cxx_locale (const pxi_user *user);
 bool pxi_settings_use_zone (const pxi_user *user);
+void pxi_settings_spend_process (void);
 void pxi_settings_fini (pxi_pool *pool);
 /* Return the answer to a question about a setting of this process. NULL = out of memory. */
 pxi_bytes *pxi_settings_answer (pxi_query_kind kind, const char *name);
-bool pxi_settings_have_locale (void);
 bool pxi_settings_is_cxx_classic (void);
-/* Return a number for the locale of this process; 0 = it is "C". It contains `nonce` if the locale has no name. */
-uint64_t pxi_settings_locale_key (uint64_t nonce);
+/* Return a number for the C locale of this process; 0 = it is "C". */
+uint64_t pxi_settings_locale_key (void);
+/* Let tasks have this process's value of a variable that one sets. `text` is its name, or NAME=VALUE. */
+bool pxi_settings_take_over (const pxi_user *user, const char *text);
 /* Set *sum to a checksum of the time zone. Return a value for TZ, which may be in `link`. */
 const char *pxi_settings_zone (uint64_t *sum, char link[PATH_MAX]);
 /* Return an answer that consists of a head and a text. NULL = out of memory. */
@@ -204,10 +216,18 @@ pxi_bytes *pxi_settings_join (const void *head, size_t head_size, const char *te
 
 /* ---- changes.c -------------------------------------------------------------------------------- */
 
+extern _Atomic bool pxi_is_memoizing; /* some pool of this process is, or was */
+extern _Atomic bool
+    pxi_has_loaded; /* a subtask or thread may have read something into a variable */
+extern _Atomic uint32_t pxi_n_strays; /* uses by threads of no known pool, which are not noted */
+
 void pxi_changes_init (pxi_changes *changes, uint64_t seed);
 void pxi_changes_fini (pxi_changes *changes);
 /* Call these before a task uses something, here or on a worker. */
-void pxi_changes_note_file (pxi_pool *pool, const char *path, pxi_file_access access);
+void pxi_changes_note_file (pxi_pool *pool, const char *path);
+void pxi_changes_note_directory (pxi_pool *pool);
 void pxi_changes_note_variable (pxi_pool *pool, const char *name);
+/* Look for changes, and return pxi_purity_version (). */
+uint32_t pxi_changes_look (pxi_pool *pool);
 
 #endif

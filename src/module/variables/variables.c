@@ -340,6 +340,20 @@ uint64_t pxi_variables_lenient_key (pxi_variables *variables, uint32_t task)
     return key_of (variables, task, true, true);
 }
 
+bool pxi_variables_may_write (pxi_variables *variables, uint32_t task)
+{
+    const uint32_t both = PXI_ACCESS_READ | PXI_ACCESS_WRITE;
+    bool may_write = false;
+    if (is_pure (variables, task))
+        return false;
+    pxi_variables_lock (variables);
+    const pxi_task_variables *of = pxi_variables_of (variables, task);
+    for (size_t i = 0; i < of->n_uses; i++)
+        may_write |= (of->uses[i].access & both) == both || of->uses[i].variable->n_changes;
+    pthread_mutex_unlock (&variables->lock);
+    return may_write;
+}
+
 /* ---- the submitter ---------------------------------------------------------------------------- */
 
 void pxi_variables_prepare (pxi_variables *variables)

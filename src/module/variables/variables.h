@@ -29,6 +29,9 @@ uint64_t pxi_variables_key (pxi_variables *variables, uint32_t task, bool is_pha
 /* The same for another process that runs the task without asking this one. */
 uint64_t pxi_variables_lenient_key (pxi_variables *variables, uint32_t task);
 
+/* Return whether the task has code that may change a variable that it reads. It may take long. */
+bool pxi_variables_may_write (pxi_variables *variables, uint32_t task);
+
 /* ---- the submitter ---------------------------------------------------------------------------- */
 
 /* Read the machine code, unless that is done. It may take long. */

@@ -113,17 +113,18 @@ def memoized(request, build, scratch, home, remote):
     return run
 
 
-def test_a_memoized_result_follows_the_file_that_a_thread_of_its_task_reads(memoized, home):
+@pytest.mark.parametrize('case', ['thread', 'cancelled', 'table'])
+def test_a_memoized_result_follows_a_file_that_its_task_does_not_read_itself(memoized, home, case):
     for digit in '37':
         (home / 'data.txt').write_text(digit)
-        assert memoized('thread') == [digit]
+        assert memoized(case) == [digit]
 
 
 def test_a_memoized_result_follows_the_locale(memoized):
     assert [memoized('locale', name) for name in ('C', 'C.UTF-8', 'C')] == [['1'], ['6'], ['1']]
 
 
-@pytest.mark.parametrize('case', ['file', 'environment'])
+@pytest.mark.parametrize('case', ['file', 'updated', 'zone', 'environment'])
 def test_a_memoized_result_follows_changes_during_its_job(memoized, case):
     assert memoized(case) == ['1', '1', 'reused', '2', '2', 'reused', '3', '3', 'reused']
 
