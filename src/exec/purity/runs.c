@@ -233,6 +233,7 @@ static void compare_variables (const pxi_user *user)
     for (int i = 0; verdict == PXI_VERDICT_UNLISTED && i < LISTS_MAX; i++)
         verdict = ask_verdict (user, check, &version, why);
     pxi_print_plain (why);
+    run->free_chunks = pxi_heap_take ();
     pthread_mutex_lock (&pool->lock);
     if (verdict == PXI_VERDICT_SAME && !run->is_void && !run->is_refused &&
         of->heir == user->heir) {
@@ -383,6 +384,8 @@ void pxi_purity_end_run (pxi_pool *pool, pxi_item *root)
     pxi_pool_run *run = root->run;
     if (!pool->purity)
         return;
+    pxi_heap_give_back (run->free_chunks);
+    run->free_chunks = NULL;
     if (!run->trail.n_hops && run->has_started && pxi_purity_is_reference (pool, &run->trail))
         pxi_variables_end_job (pool->config.module->variables);
     if (pool->purity->is_heir && !run->trail.n_hops && has_left_traces (pool, run))

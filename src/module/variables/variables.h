@@ -63,6 +63,10 @@ bool pxi_variables_watch (pxi_variables *variables, uint32_t task, const void *l
 /* Without a list, watch the variables of a task if they all come with its job, and no task has changed one. Return
  * whether that is so. It may take long. */
 bool pxi_variables_watch_sent (pxi_variables *variables, uint32_t task);
+/* Take the free chunks of the calling thread's heap out of use, so that new blocks have no stale addresses in their
+ * unused bytes. Give the result to pxi_heap_give_back () later. */
+void *pxi_heap_take (void);
+void pxi_heap_give_back (void *taken);
 /* Forget the earlier values of a variable that a job has brought along. */
 void pxi_variables_forget (pxi_variables *variables, const void *address);
 /* Return the checksums of the watched variables, and set *stamp; NULL = out of memory. It may take long. */
