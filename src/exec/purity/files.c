@@ -287,6 +287,52 @@ static bool use_alone (const pxi_user *user, const char *path, pxi_file_access h
 
 /* ---- with the submitter ----------------------------------------------------------------------- */
 
+/* With the lock. */
+static void keep_directory (pxi_purity *purity, const char *directory)
+{
+    if (!purity->has_directory)
+        strcpy (purity->directory, directory);
+    purity->has_directory = true;
+}
+
+/* With the lock. */
+static uint64_t key_of_parent (const pxi_purity *purity, const char *path)
+{
+    return pxi_checksum (path, (size_t)(file_name (path) - path)) ^
+           (*path == '/' ? 0 : pxi_mix_text (1, purity->directory));
+}
+
+static void note_shared (pxi_pool *pool, const char *path, const pxi_path_facts *there,
+                         const pxi_path_facts *here)
+{
+    if (!pxi_file_is_same (&there->parent, &here->parent, there->kernel == here->kernel))
+        return;
+    pthread_mutex_lock (&pool->lock);
+    keep_directory (pool->purity, there->directory);
+    if (strcmp (pool->purity->directory, there->directory) == 0)
+        pxi_map_put (&pool->purity->shared, key_of_parent (pool->purity, path), 1);
+    pthread_mutex_unlock (&pool->lock);
+}
+
+/* A cancelled task may remove its files, or save its state, when its job has already ended at the submitter. It can do
+ * that in the directories that were found to be shared. */
+static bool ask_or_recall (const pxi_user *user, const char *path, pxi_file_access access,
+                           pxi_path_facts *there, bool *is_recalled)
+{
+    pxi_purity *purity = user->pool->purity;
+    pxi_user asker = *user;
+    pthread_mutex_lock (&user->pool->lock);
+    asker.is_sure = pxi_map_get (&purity->shared, key_of_parent (purity, path), NULL);
+    pthread_mutex_unlock (&user->pool->lock);
+    *is_recalled = false;
+    if (ask_facts (&asker, path, path, access == PXI_FILE_WRITTEN && !user->updates, there))
+        return true;
+    *is_recalled = asker.is_sure && !pxi_user_is_alone (user) && pxi_user_counts (user);
+    if (*is_recalled)
+        strcpy (there->directory, purity->directory);
+    return *is_recalled;
+}
+
 static bool compare (const pxi_user *user, const char *path, pxi_file_access access,
                      char instead[PATH_MAX])
 {
@@ -297,10 +343,13 @@ static bool compare (const pxi_user *user, const char *path, pxi_file_access acc
     if (is_below_any (path, "/dev/fd /dev/stdin"))
         return pxi_user_refuse (
             user, "it reads %.200s, which other hosts do not get: pass the data as input", path);
-    if (!ask_facts (user, path, path, access == PXI_FILE_WRITTEN && !user->updates, &there))
+    bool is_recalled;
+    if (!ask_or_recall (user, path, access, &there, &is_recalled))
         return pxi_user_is_alone (user) && use_alone (user, path, access, instead);
     if (*path != '/')
         pxi_format (instead, PATH_MAX, "%s/%s", there.directory, path);
+    if (is_recalled)
+        return true;
     if (access != PXI_FILE_WRITTEN && there.file.type && find_shipped (user->pool, path, copy)) {
         if (serves (user, path, &there, copy, access, &shipped)) {
             strcpy (instead, copy);
@@ -310,6 +359,7 @@ static bool compare (const pxi_user *user, const char *path, pxi_file_access acc
             return false;
     }
     const bool is_same = serves (user, path, &there, *instead ? instead : path, access, &here);
+    note_shared (user->pool, path, &there, &here);
     if (is_same && (there.file.type || access == PXI_FILE_WRITTEN || !pxi_user_is_homeless (user)))
         return true;
     *instead = '\0';
@@ -375,9 +425,7 @@ static const char *first_directory (const pxi_user *user)
     if (purity->has_directory || purity->is_unheard || !ask_facts (user, "", NULL, false, &there))
         return purity->has_directory ? purity->directory : "";
     pthread_mutex_lock (&user->pool->lock);
-    if (!purity->has_directory)
-        strcpy (purity->directory, there.directory);
-    purity->has_directory = true;
+    keep_directory (purity, there.directory);
     pthread_mutex_unlock (&user->pool->lock);
     return purity->directory;
 }
@@ -397,6 +445,7 @@ bool pxi_files_use (const pxi_user *user, int directory, const char *path, pxi_f
 {
     pxi_pool *pool = user->pool;
     char whole[PATH_MAX];
+    PXI_ASSERT (pool || !user->flags);
     *instead = '\0';
     if (!path || !*path || strnlen (path, PATH_MAX) == PATH_MAX)
         return true;

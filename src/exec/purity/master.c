@@ -23,6 +23,7 @@ bool pxi_purity_init (pxi_pool *pool)
     purity->first_locale = pxi_settings_locale_key ();
     pxi_changes_init (&purity->changes, pool->config.id_base);
     pxi_map_init (&purity->checksums, EXPORTED_MAX, pool->config.id_base);
+    pxi_map_init (&purity->shared, EXPORTED_MAX, pool->config.id_base);
     if (pool->config.is_submitter)
         purity->trail.flags = PXI_TRAIL_CHECKED | (purity->first_locale ? PXI_TRAIL_LOCALE : 0) |
                               (pool->config.is_left ? PXI_TRAIL_HOMELESS : 0);
@@ -45,6 +46,7 @@ void pxi_purity_fini (pxi_pool *pool)
     pthread_mutex_unlock (&pool->lock);
     pxi_settings_fini (pool);
     pxi_map_fini (&purity->checksums);
+    pxi_map_fini (&purity->shared);
     pxi_changes_fini (&purity->changes);
     free (purity->record);
     free (purity->tasks);

@@ -89,13 +89,14 @@ size_t pxi_record_write (const uint64_t *shipped, size_t n_shipped, char to[PXI_
 {
     pxi_record_head head = {.host = pxi_host_facts_read (),
                             .is_cxx_classic = pxi_settings_is_cxx_classic ()};
-    const char *home = getenv ("HOME"), *end = to + PXI_RECORD_SIZE_MAX - sizeof (pxi_record_mark);
+    const char *given = getenv ("HOME"), *home = given && *given == '/' ? given : "";
+    const char *end = to + PXI_RECORD_SIZE_MAX - sizeof (pxi_record_mark);
     char link[PATH_MAX];
     pxi_path_facts facts;
     pxi_path_facts_read (".", &facts);
     head.places[PXI_RECORD_WORK] = place_of (&facts.file);
     char *at = put_text (to + sizeof head, facts.directory);
-    pxi_path_facts_read (home && *home == '/' ? home : "", &facts);
+    pxi_path_facts_read (home, &facts);
     head.places[PXI_RECORD_HOME] = place_of (&facts.file);
     at = put_text (at, facts.file.type ? home : "");
     at = put_text (at, setlocale (LC_ALL, NULL));

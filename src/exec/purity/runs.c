@@ -165,9 +165,10 @@ pxi_bytes *pxi_user_ask (const pxi_user *user, pxi_query question, const void *m
     if (err == PX_ESTATE && question.kind == PXI_QUERY_VARIABLES &&
         pxi_variables_watch_sent (user->pool->config.module->variables, question.task))
         return NULL;
-    if (err == PX_ECANCELLED || err == PX_ELOST)
+    const bool is_gone = err == PX_ECANCELLED || err == PX_ELOST;
+    if (is_gone && !user->is_sure)
         make_void (user);
-    else
+    else if (!is_gone)
         pxi_user_refuse (user, "it uses %.200s, which %s cannot compare with the submitter's: %s",
                          what ? what : "files", user->pool->config.peer_name,
                          err == PX_ESTATE ? "give the hosts a cluster key" : px_err_text (err));

@@ -286,7 +286,7 @@ bool pxi_settings_read (const pxi_user *user, const char *name, char **value)
     if (!setting && (setting = fetch (user, name)))
         add_setting (pool, setting);
     *value = setting ? setting->value : NULL;
-    return true;
+    return setting != NULL; /* else the run does not count */
 }
 
 static bool refuse_setting (const pxi_user *user, const char *what, const char *name)

@@ -79,6 +79,7 @@ typedef struct pxi_purity {
     bool keeps_any;
     _Atomic bool keeps_all; /* a task has changed the process */
     pxi_map checksums;      /* of files, by their identities */
+    pxi_map shared;         /* directories that the submitter was found to share, by their paths */
     /* At a worker. */
     struct pxi_record *record; /* NULL = the job has none */
     _Atomic bool is_unheard;   /* the submitter takes no questions from this host */
@@ -99,14 +100,15 @@ typedef struct pxi_user {
     uint32_t changes;
     uint64_t heir;
     bool updates; /* it can also read the file that it opens for writing */
+    bool is_sure; /* its run still counts if the submitter no longer answers */
 } pxi_user;
 
 /* With the lock, unless there is a task. */
 static inline pxi_user pxi_user_of (pxi_pool *pool, px_task *task, const pxi_trail *trail)
 {
     const bool is_checked = !pool->config.is_submitter && (trail->flags & PXI_TRAIL_CHECKED);
-    return (pxi_user){pool,           task,        is_checked ? trail->flags : 0,
-                      trail->changes, trail->heir, false};
+    return (pxi_user){pool,  task, is_checked ? trail->flags : 0, trail->changes, trail->heir,
+                      false, false};
 }
 
 /* Return whether the submitter cannot run the task. */
