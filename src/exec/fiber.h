@@ -87,7 +87,7 @@ static inline void pxi_fiber_bind (pxi_fiber *fiber)
     fiber->n_bound++;
 }
 
-/* Threads that tasks have started bind all tasks that run meanwhile, since they may work for any. */
+/* Threads that run no task bind all tasks that run meanwhile, since they may work for any. */
 extern _Atomic uint32_t pxi_n_bound_by_threads;
 
 /* Return a number that changes whenever the tasks on this stack are bound. */

@@ -155,7 +155,7 @@ typedef struct pxi_pool_run {
     bool builds;            /* it is void from its start, and runs only to build tables */
     _Atomic bool is_seeded; /* one of its tasks has seeded a generator of the C library */
     uint64_t stamp;         /* of the variables at its start */
-    void *free_chunks;      /* of pxi_heap_take (), while its task may build a table */
+    void *free_chunks;      /* of pxi_heap_take (), in case its task builds a table */
     char *refusal;          /* the message; NULL = none */
 } pxi_pool_run;
 

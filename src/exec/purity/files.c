@@ -1,5 +1,5 @@
 /* Decides before each call whether a task may use a path, and which path the call gets. A relative path means what it
- * does at the submitter. Nothing is remembered but checksums, since files change while a job runs. */
+ * does at the submitter. Each use is compared anew, since files change while a job runs. */
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <string.h>
@@ -383,7 +383,8 @@ static bool make_absolute (int directory, const char *path, char whole[PATH_MAX]
            pxi_format (whole + size, PATH_MAX - (size_t)size, "/%s", path) < PATH_MAX - size;
 }
 
-/* While a program initializes itself, a shipped file stands for any missing one of its name. */
+/* While a program initializes itself, and in a stored job without a record, a shipped file stands for any missing one
+ * of its name. */
 static void use_unchecked (const pxi_pool *pool, const char *path, pxi_file_access how,
                            char instead[PATH_MAX])
 {

@@ -1,5 +1,5 @@
 /* Watches the calls by which a task gets at what is not in its input. The linker's tables of all loaded files are made
- * to lead to the functions here, which works in any process that runs tasks. A thread that runs none passes through.
+ * to lead to the functions here, which works in any process that runs tasks. calls.c decides about each call.
  *
  * All parameters of these functions are integers or pointers, so one signature serves them all. */
 #include "exec/purity/calls.h"
@@ -196,7 +196,8 @@ typedef struct installing {
     bool is_outdated;
 } installing;
 
-/* Drivers of GPUs use files and variables that belong to their host. */
+/* Drivers of GPUs use files and variables that belong to their host. A library that replaces the allocator or the clock
+ * is called with locks held. */
 static bool is_exempt (const installing *in, const struct dl_phdr_info *object)
 {
     static const char *const prefixes[] = {

@@ -69,7 +69,8 @@ typedef struct pxi_claim pxi_claim;
 
 /* Under pool->lock. */
 typedef struct pxi_purity {
-    pxi_trail trail; /* at the submitter that of subtasks that leave, else of the last run */
+    pxi_trail
+        trail; /* at the submitter that of subtasks that leave, else of a run with the latest changes */
     pxi_claim *claim;
     pxi_changes changes;
     _Atomic uint64_t nonce; /* for a locale that has no name; 0 = the locale has one */
@@ -95,7 +96,7 @@ typedef struct pxi_purity {
 /* The thread that uses something. */
 typedef struct pxi_user {
     pxi_pool *pool;
-    px_task *task;  /* NULL = a task has started the thread */
+    px_task *task;  /* NULL = the thread runs no task */
     uint32_t flags; /* of the trail, as are the next two; 0 = the run is not checked */
     uint32_t changes;
     uint64_t heir;
@@ -141,8 +142,8 @@ pxi_task_purity *pxi_purity_of_task (pxi_pool *pool, uint32_t task);
 
 /* ---- runs.c ----------------------------------------------------------------------------------- */
 
-/* Ask the submitter about something that people know as `what`. NULL = there is no answer: unless the user is alone, or
- * `what` is NULL and the hosts have no key, its run then no longer counts. */
+/* Ask the submitter about something that people know as `what`. NULL = there is no answer. The run then no longer
+ * counts, unless the user is alone or sure, or `what` is NULL and the hosts have no key. */
 pxi_bytes *pxi_user_ask (const pxi_user *user, pxi_query question, const void *more, size_t size,
                          const char *what);
 /* Refuse the user's run, for a reason such as "it reads ...". An executor process may exit here, so that the task does
