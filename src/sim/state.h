@@ -7,7 +7,7 @@
 #include "base/number.h"
 #include "base/prng.h"
 #include "sim/memory.h"
-#include "sim/virtual.h"
+#include "sim/virtual/virtual.h"
 #include "sim/world.h"
 
 typedef unsigned long long ull; /* as "%llu" wants it */

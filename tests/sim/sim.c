@@ -8,7 +8,7 @@
 #include "sim/load.h"
 #include "sim/shrink.h"
 #include "sim/swarm.h"
-#include "sim/virtual.h"
+#include "sim/virtual/virtual.h"
 
 /* ---- workload --------------------------------------------------------------------------------- */
 

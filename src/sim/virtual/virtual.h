@@ -4,8 +4,8 @@
  * their own subtasks newest first, wait without holding a slot, and hand the oldest subtasks over when
  * asked. It checks what it is told: an outcome for a subtask that is not away, one that comes twice, a
  * run that ends twice are broken contracts, told through `broken`. No threads, no clock. */
-#ifndef PXI_SIM_VIRTUAL_H
-#define PXI_SIM_VIRTUAL_H
+#ifndef PXI_SIM_VIRTUAL_VIRTUAL_H
+#define PXI_SIM_VIRTUAL_VIRTUAL_H
 
 #include "base/print.h"
 #include "core/action.h"
