@@ -23,6 +23,9 @@ typedef struct px_packing {
     void *(*reserve) (struct px_packing *packing, int is_broadcast, size_t size);
 } px_packing;
 
+/* A broadcast_key for which `pack` writes the input as if the key matched, and does not touch the broadcast data. */
+#define PX_BROADCAST_KNOWN UINT64_MAX
+
 typedef struct px_call_def {
     size_t size; /* of this struct */
     const px_typed_task *typed;

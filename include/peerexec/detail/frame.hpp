@@ -202,7 +202,7 @@ struct frame : frame_of<result_of<F, Args...>>,
         if constexpr (is_costed)
             parts (static_cast<cost &> (of (input)));
         const uint64_t key = key_of (tables);
-        if (key && key != packing->broadcast_key)
+        if (key && key != packing->broadcast_key && packing->broadcast_key != PX_BROADCAST_KNOWN)
             write_tables (packing->broadcast_key ? inlined : broadcast, tables);
         if (broadcast.size) {
             broadcast.room = std::exchange (broadcast.size, 0);

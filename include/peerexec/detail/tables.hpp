@@ -51,7 +51,7 @@ inline uint64_t key_of (const std::vector<table_ref> &tables)
     uint64_t key = 0;
     for (const table_ref &one : tables)
         key = (key * 0x9e3779b97f4a7c15 + one.value) * 31 + one.type;
-    return key;
+    return key == PX_BROADCAST_KNOWN ? 1 : key;
 }
 
 /* Write each table after its size and checksum. */
