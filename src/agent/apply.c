@@ -6,6 +6,7 @@
 #include "agent/joins.h"
 #include "agent/failover/failover.h"
 #include "agent/mail.h"
+#include "agent/process/spare_text.h"
 #include "agent/process/suspension.h"
 #include "agent/requests.h"
 #include "agent/state.h"
@@ -40,6 +41,7 @@ static void send (pxi_agent *agent, const pxi_action *action)
 static void forget (pxi_agent *agent, const pxi_action *action)
 {
     pxi_blobs_forget (&agent->blobs, action->blob);
+    pxi_spare_text_forget (agent, action->blob);
     if (action->count)
         pxi_retention_dropped (agent, action);
 }

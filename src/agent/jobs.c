@@ -22,6 +22,7 @@
 #include "agent/process/printing.h"
 #include "agent/process/processes.h"
 #include "agent/progress.h"
+#include "agent/process/spare_text.h"
 #include "agent/root.h"
 #include "agent/spec.h"
 #include "agent/state.h"
@@ -334,6 +335,15 @@ pxi_agent_run *pxi_jobs_run_new (pxi_agent *agent, const pxi_module *module,
     return run;
 }
 
+/* Return NULL if there are no orphans, or no memory. */
+static pxi_bytes *keys_of (pxi_orphan_list orphans)
+{
+    pxi_bytes *keys = orphans.n ? pxi_bytes_new (orphans.n * sizeof (uint64_t)) : NULL;
+    for (uint32_t i = 0; keys && i < orphans.n; i++)
+        ((uint64_t *)pxi_bytes_data (keys))[i] = orphans.items[i].key;
+    return keys;
+}
+
 static void begin_run (pxi_agent *agent, pxi_agent_executor *executor, const pxi_action *action)
 {
     pxi_blob blob = pxi_blobs_get (&agent->blobs, action->attempt.blob);
@@ -370,7 +380,7 @@ static void begin_run (pxi_agent *agent, pxi_agent_executor *executor, const pxi
         .shared = pxi_bytes_acquire (shared.second), .shared_id = action->attempt.shared_blob,
         .granted = {action->attempt.resources.cpus, action->attempt.resources.memory_mib,
                     action->gpus},
-        .trail = action->attempt.trail);
+        .trail = action->attempt.trail, .orphans = keys_of (action->orphans));
     pxi_executors_submit (executor, command);
     if (run->talks)
         pxi_talk_begins (agent, executor->job->root, run);
@@ -636,6 +646,7 @@ static pxi_blob result_of (pxi_agent *agent, const pxi_action *action)
 static void complete_subtask (pxi_agent *agent, const pxi_action *action)
 {
     pxi_agent_executor *executor = pxi_executors_of (agent, action->subtask);
+    pxi_printing_adopted (agent, action);
     pxi_blob blob = result_of (agent, action);
     pxi_tracing_settle (agent, action->subtask, action->attempts);
     if (!executor) {
@@ -705,6 +716,7 @@ void pxi_jobs_close_all (pxi_agent *agent)
 
 void pxi_jobs_fini (pxi_agent *agent)
 {
+    pxi_spare_text_fini (agent);
     PXI_LIST_EACH_OF_SAFE (pxi_agent_job, job, in_agent, &agent->all_jobs) {
         PXI_ASSERT (job->executor == NULL);
         job_free (agent, job);

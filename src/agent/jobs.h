@@ -30,8 +30,10 @@ typedef struct pxi_agent_run {
     uint64_t digest;  /* of its input, if it has crashed its process; 0 = it has not */
     uint32_t culprit; /* the task in it that crashed the process */
     /* of a retry in this process that prints in place of a remote attempt which won (agent/process/printing.h) */
-    pxi_command *completion; /* the winner's outcome, held until this run ends; NULL = none */
-    uint64_t below;          /* the run that the subtask belongs to */
+    pxi_command *completion;     /* the winner's outcome, held until this run ends; NULL = none */
+    uint64_t below;              /* the run that the subtask belongs to */
+    struct pxi_spare_text *text; /* copy of what it has printed; NULL = none */
+    bool lacks_text;             /* that copy is not complete */
     bool root, stopped;
     bool talks;   /* with its application, so it cannot be repeated */
     bool bound;   /* its result is for its job only */

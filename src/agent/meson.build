@@ -14,6 +14,7 @@ agent_src = files(
   'monitor/backlog.c', 'monitor/idle.c', 'monitor/levels.c', 'monitor/longest.c', 'monitor/sampler.c', 'monitor/summaries.c',
   'monitor/status.c', 'monitor/timeline.c', 'monitor/tracing.c', 'monitor/usage.c', 'monitor/why.c',
   'process/deaths.c', 'process/executors.c', 'process/frame.c', 'process/lines.c', 'process/outputs.c',
+  'process/spare_text.c',
   'process/accounts.c', 'process/arena.c', 'process/suspension.c',
   'process/pipe.c', 'process/printing.c', 'process/process.c', 'process/processes.c', 'process/serve.c',
   'process/shutdown.c', 'process/unsettled.c',

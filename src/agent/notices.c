@@ -24,6 +24,7 @@
 #include "agent/process/printing.h"
 #include "agent/process/processes.h"
 #include "agent/process/shutdown.h"
+#include "agent/process/spare_text.h"
 #include "agent/process/verdict.h"
 #include "agent/requests.h"
 #include "agent/root.h"
@@ -128,27 +129,30 @@ void pxi_notices_returned (pxi_agent *agent, const pxi_module *module, uint64_t 
 
 /* ---- runs ------------------------------------------------------------------------------------ */
 
-/* Add the job's overhead at this peer since the previous report to the account of a run. It then reaches the root
- * with the results, as the shares do. */
-static void add_overhead (pxi_agent *agent, pxi_agent_job *job, pxi_outcome *outcome)
+/* Add the job's scheduling overhead at this peer since the previous report to the account of a run. It then reaches the
+ * root with the results, as the shares do. A root also gets the job's duplicate work: all slot time that is in no
+ * share. */
+static void add_overhead (pxi_agent *agent, const pxi_agent_run *run, uint64_t run_ns,
+                          pxi_outcome *outcome)
 {
     pxi_chain chain;
+    pxi_agent_job *job = run->executor->job;
     const pxi_overhead now = pxi_core_overhead (agent->core, job->id);
-    const pxi_overhead more = {pxi_above (now.scheduling_ns, job->reported.scheduling_ns),
-                               pxi_above (now.duplicate_ns, job->reported.duplicate_ns), 0};
-    if (!(more.scheduling_ns || more.duplicate_ns) ||
-        pxi_chain_decode (outcome->chain, &chain) != PX_OK)
+    const uint64_t more_ns = pxi_above (now.scheduling_ns, job->reported.scheduling_ns);
+    const uint64_t below_ns = run->root ? now.below_ns : 0;
+    if (!(more_ns || below_ns) || pxi_chain_decode (outcome->chain, &chain) != PX_OK)
         return;
-    chain.scheduling_ns += more.scheduling_ns;
-    chain.duplicate_ns += more.duplicate_ns;
+    chain.scheduling_ns += more_ns;
+    chain.duplicate_ns = below_ns ? below_ns + run_ns : 0;
+    for (size_t i = 0; i < chain.n_shares; i++)
+        chain.duplicate_ns = pxi_above (chain.duplicate_ns, chain.shares[i].work_ns);
     pxi_bytes *made = pxi_chain_encode (&chain);
     pxi_chain_fini (&chain);
     if (!made)
         return;
     pxi_bytes_release (outcome->chain);
     outcome->chain = made;
-    job->reported.scheduling_ns += more.scheduling_ns;
-    job->reported.duplicate_ns += more.duplicate_ns;
+    job->reported.scheduling_ns += more_ns;
 }
 
 void pxi_notices_finish_run (pxi_agent *agent, pxi_agent_run *run, pxi_result result,
@@ -177,6 +181,7 @@ void pxi_notices_finish_run (pxi_agent *agent, pxi_agent_run *run, pxi_result re
     if (result == PXI_RESULT_OK && run->executor)
         outcome->chain = pxi_bans_explain (agent, run->executor->job, outcome->chain);
     event.size_bytes = (uint32_t)pxi_bytes_size (outcome->value);
+    pxi_spare_text_finish (agent, run, outcome, &event);
     bool shares = result == PXI_RESULT_OK && !run->bound && pxi_is_request (&run->attempt.request);
     pxi_bytes *copy = shares ? pxi_bytes_acquire (outcome->value) : NULL;
     event.blob =
@@ -263,7 +268,7 @@ static void on_finished (pxi_agent *agent, pxi_agent_executor *executor,
         outcome.chain = pxi_chain_encode (&(pxi_chain){.shares = &one, .n_shares = 1});
     }
     if (pxi_bytes_size (outcome.chain) && executor->job)
-        add_overhead (agent, executor->job, &outcome);
+        add_overhead (agent, run, finished->run_ns, &outcome);
     if ((finished->result == PXI_RESULT_OK) != (outcome.code == PX_OK))
         outcome.code = finished->result == PXI_RESULT_OK ? PX_OK : PX_EFAILED;
     finished->outcome = (pxi_outcome){0};
@@ -293,7 +298,10 @@ static void on_progress (pxi_agent *agent, const pxi_agent_executor *executor,
         job->root->progress.subtasks_known = known;
         pthread_mutex_unlock (&job->root->lock);
     }
-    pxi_event event = {.kind = PXI_EV_PROGRESS, .run = progress->run, .progress = progress->n_done};
+    pxi_event event = {.kind = PXI_EV_PROGRESS,
+                       .run = progress->run,
+                       .progress = progress->n_done,
+                       .run_ns = progress->run_ns};
     pxi_agent_step (agent, &event);
 }
 
@@ -370,7 +378,8 @@ static bool complete_taken (pxi_agent *agent, pxi_agent_executor *executor, pxi_
     taken->attempt.key.subtask = taken->subtask;
     taken->attempt.job = executor->job_id;
     taken->attempt.module = executor->module->key;
-    taken->attempt.device = 0; /* not the executor's to say */
+    taken->attempt.device = 0; /* not the executor's to say, as is the next */
+    taken->attempt.has_orphans = false;
     taken->attempt.request = pxi_requests_name (agent, taken->subtask);
     taken->attempt.parent = pxi_requests_parent (agent, taken->parent, taken->run);
     taken->attempt.size_bytes = (uint32_t)pxi_bytes_size (input);
@@ -475,7 +484,7 @@ static bool take_item (pxi_agent *agent, pxi_agent_executor *executor, const pxi
     return false;
 }
 
-/* Take subtasks with data or resources. */
+/* Take subtasks with data or resources, and those that adopt an orphan. */
 static void on_handed (pxi_agent *agent, pxi_agent_executor *executor, const pxi_note_taken *batch)
 {
     for (uint32_t i = 0; i < batch->n; i++) {

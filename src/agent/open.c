@@ -133,6 +133,8 @@ static void init_state (pxi_agent *agent)
     pxi_heap_init (&agent->alarms, ALARMS_MAX);
     pxi_map_init (&agent->jobs, 2 * PXI_JOBS_MAX, seed);
     pxi_map_init (&agent->executors, 1 << 16, seed);
+    pxi_map_init (&agent->spare_texts, 2 * PXI_KEPT_RESULTS_MAX, seed);
+    pxi_list_init (&agent->all_spare_texts);
     pxi_map_init (&agent->runs, 2 * PXI_ATTEMPTS_MAX, seed);
     pxi_map_init (&agent->branches, 2 * PXI_ATTEMPTS_MAX, seed);
     pxi_map_init (&agent->requests->asks, 2 * PXI_ATTEMPTS_MAX, seed);

@@ -68,7 +68,9 @@ struct pxi_agent {
     bool has_starting_hosts;        /* jobs that no host can run wait for them, */
     bool has_elastic_hosts;         /* and for these, until one has refused the job */
     char why_no_hosts[PX_WHY_SIZE]; /* why peer-up has stopped getting hosts; "" = it has not */
-    uint32_t n_printing;            /* jobs that have a pxi_printing */
+    pxi_map spare_texts;            /* by the handle of their result */
+    pxi_list all_spare_texts;
+    uint32_t n_printing; /* jobs that have a pxi_printing */
     uint64_t last_executor, last_job;
     /* of the variables that another peer's job has set in this process; 0 = none has */
     uint64_t values_key;

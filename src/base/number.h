@@ -26,4 +26,10 @@ static inline uint64_t pxi_above (uint64_t a, uint64_t b)
     return a > b ? a - b : 0;
 }
 
+/* Return a + b, or 0 if that is negative. */
+static inline uint64_t pxi_add_signed (uint64_t a, int64_t b)
+{
+    return b < 0 ? pxi_above (a, -(uint64_t)b) : a + (uint64_t)b;
+}
+
 #endif

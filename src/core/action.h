@@ -17,7 +17,8 @@ typedef enum pxi_action_kind {
      * answered as one more crash; `culprit` is the task that did it. `elsewhere`: this host does not fit what the job
      * needs, so subtasks of the root run at other peers only. `repeats`: another run of the root has begun, so ask for
      * the results of its subtasks by PXI_EV_RECALL before they run. `begun`: it has begun before, so it does not wait
-     * for the start time of its job. attempt.resources and `gpus` are reserved for it */
+     * for the start time of its job. attempt.resources and `gpus` are reserved for it. `orphans`: hand over a subtask
+     * below it by PXI_EV_HANDED if its name begins with the key of one of these, once for each */
     PXI_DO_RUN,
     /* run is no longer wanted: cancel it and all below. PXI_EV_FINISHED still follows (any result), soon.
      * With `flag`: end it with PXI_RESULT_RETURNED if no thread has taken it up, and otherwise do nothing */
@@ -130,6 +131,7 @@ typedef struct pxi_action {
     pxi_result result;
     bool flag, root, elsewhere, repeats, begun;
     const pxi_entry *entry;
+    pxi_orphan_list orphans;
     uint64_t other_blob, other_peer;
     pxi_verified verified;
     union {

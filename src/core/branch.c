@@ -3,7 +3,7 @@
  * A subtask is here from the moment when an executor hands it over until it has its outcome or goes back. It may have
  * several attempts in flight. The first result wins, the others are cancelled, and later results are dropped. If the
  * last attempt is lost, the subtask goes back to where any thread or peer may take it. core/retry.c handles subtasks
- * that have crashed.
+ * that have crashed or have orphans.
  *
  * Invariants: branch->held is the number of attempts at other peers, and no attempt is made beyond branch->number, the
  * number in force (core/adapt.h); an attempt is at one peer (in peer->away) or here (a redo run). */
@@ -18,11 +18,13 @@
 #include "core/fit.h"
 #include "core/forecast.h"
 #include "core/members/handshake.h"
+#include "core/orphans/orphans.h"
 #include "core/pick.h"
 #include "core/place.h"
 #include "core/shared.h"
 #include "core/state.h"
 #include "core/straggler.h"
+#include "core/subtree.h"
 #include "core/verify.h"
 #include "core/worker.h"
 
@@ -154,7 +156,8 @@ pxi_subtask *pxi_branch_subtask_new (pxi_core *core, pxi_job *job, const pxi_tak
     subtask->run = taken->run;
     if (pxi_sized_awaits (core, taken->run))
         subtask->spec.resources.flags |= PXI_RESOURCES_NESTED;
-    pxi_list_init (&subtask->in_retry);
+    PXI_LISTS_INIT (&subtask->in_retry, &subtask->searches);
+    pxi_subtree_subtask_begins (core, subtask);
     pxi_list_add_last (&subtask->branch->subtasks, &subtask->in_branch);
     pxi_list_add_last (&job->away.subtasks, &subtask->in_job);
     return subtask;
@@ -179,6 +182,7 @@ static void subtask_free (pxi_core *core, pxi_subtask *subtask)
     pxi_branch *branch = subtask->branch;
     pxi_job *job = subtask->job;
     pxi_verify_forget (core, subtask);
+    pxi_adopt_end (core, subtask, 0);
     pxi_sized_remove (core, subtask);
     pxi_list_remove (&subtask->in_branch);
     pxi_list_remove (&subtask->in_job);
@@ -210,10 +214,9 @@ static void overtake (pxi_subtask *subtask)
     }
 }
 
-pxi_attempt_state *pxi_branch_attempt (pxi_core *core, pxi_subtask *subtask, pxi_peer *peer,
+static pxi_attempt_state *attempt_new (pxi_core *core, pxi_subtask *subtask, pxi_peer *peer,
                                        bool speculative)
 {
-    PXI_ASSERT (!peer || !pxi_branch_full (subtask->branch));
     pxi_attempt_state *attempt =
         pxi_branch_room (core) ? pxi_core_alloc (core, sizeof *attempt) : NULL;
     if (!attempt)
@@ -226,6 +229,7 @@ pxi_attempt_state *pxi_branch_attempt (pxi_core *core, pxi_subtask *subtask, pxi
     if (speculative)
         overtake (subtask);
     pxi_list_init (&attempt->at_peer);
+    pxi_subtree_attempt_begins (core, attempt);
     pxi_list_add_last (&subtask->attempts, &attempt->in_subtask);
     subtask->n_attempts++;
     subtask->job->away.n_attempts++;
@@ -252,9 +256,37 @@ pxi_attempt_state *pxi_branch_attempt (pxi_core *core, pxi_subtask *subtask, pxi
     return attempt;
 }
 
+pxi_attempt_state *pxi_branch_attempt (pxi_core *core, pxi_subtask *subtask, pxi_peer *peer,
+                                       bool speculative)
+{
+    PXI_ASSERT (!peer || !pxi_branch_full (subtask->branch));
+    return attempt_new (core, subtask, peer, speculative);
+}
+
+pxi_attempt_state *pxi_branch_adoption (pxi_core *core, pxi_subtask *subtask, pxi_peer *holder)
+{
+    pxi_attempt_state *attempt = attempt_new (core, subtask, holder, false);
+    if (attempt)
+        attempt->adopts = true;
+    return attempt;
+}
+
+/* The attempt that is left of a race is an ordinary one again, so that it may be repeated in its turn. */
+static void end_race (pxi_subtask *subtask)
+{
+    pxi_attempt_state *left = PXI_LIST_FIRST (pxi_attempt_state, in_subtask, &subtask->attempts);
+    if (subtask->n_attempts != 1 || !subtask->job->nests)
+        return;
+    subtask->job->away.n_extra -= left->speculative;
+    if (left->overtaken)
+        left->peer->n_overtaken--;
+    left->speculative = left->overtaken = false;
+}
+
 void pxi_branch_attempt_free (pxi_core *core, pxi_attempt_state *attempt)
 {
     pxi_subtask *subtask = attempt->subtask;
+    pxi_subtree_attempt_ends (core, attempt);
     pxi_list_remove (&attempt->in_subtask);
     subtask->n_attempts--;
     subtask->job->away.n_attempts--;
@@ -297,7 +329,9 @@ static void cancel_at_peer (pxi_core *core, pxi_attempt_state *attempt)
     if (!key)
         return; /* the next handshake does not list it: the worker abandons it then */
     *key = (pxi_key){attempt->subtask->id, attempt->number};
-    SEND (core, attempt->peer, PXI_CANCEL, .cancel = {.keys = key, .n_keys = 1});
+    SEND (core, attempt->peer, PXI_CANCEL,
+          .cancel = {
+              .keys = key, .n_keys = 1, .is_lost = attempt->above && attempt->above->tree.is_lost});
 }
 
 /* Count the wasted time of an attempt: from its sending until its peer was last heard. */
@@ -311,16 +345,26 @@ static void count_extra (pxi_core *core, const pxi_attempt_state *attempt)
 
 static void attempt_cancel (pxi_core *core, pxi_attempt_state *attempt)
 {
+    pxi_subtree_estimate (core, attempt);
     if (attempt->peer) {
         cancel_at_peer (core, attempt);
     } else {
         pxi_run *run = pxi_map_pointer (&core->runs, attempt->local);
         if (run) {
             run->redo = NULL;
-            pxi_worker_stop (core, run);
+            pxi_worker_let_go (core, run, false);
         }
     }
     pxi_branch_attempt_free (core, attempt);
+}
+
+void pxi_branch_withdraw (pxi_core *core, pxi_attempt_state *attempt)
+{
+    pxi_subtask *subtask = attempt->subtask;
+    PXI_ASSERT (subtask->n_attempts == 2);
+    count_extra (core, attempt);
+    attempt_cancel (core, attempt);
+    end_race (subtask);
 }
 
 static void cancel_all_attempts (pxi_core *core, pxi_subtask *subtask, bool extra)
@@ -464,7 +508,7 @@ static void not_done (pxi_core *core, pxi_attempt_state *attempt, const pxi_retu
     pxi_subtask *subtask = attempt->subtask;
     pxi_peer *where = attempt->peer;
     uint64_t peer = where ? where->record.id : core->self.id;
-    bool broken = where && !attempt->device && !attempt->late;
+    bool broken = where && !attempt->device && !attempt->late && !attempt->adopts;
     const pxi_returned why = {.blob = returned->blob,
                               .size_bytes = returned->size_bytes,
                               .device = by_device ? attempt->device : 0};
@@ -481,13 +525,31 @@ static void not_done (pxi_core *core, pxi_attempt_state *attempt, const pxi_retu
         pxi_ask_undone (core, where, &subtask->spec);
     else if (broken)
         pause_for (core, where);
+    if (returned->result != PXI_RESULT_RETURNED)
+        pxi_adopt_end (core, subtask, 0); /* its executor has to hear why the peer cannot run it */
+    else if (subtask->n_attempts == 1)
+        pxi_adopt_seek (core, attempt);
     pxi_branch_attempt_free (core, attempt);
+    end_race (subtask);
     if (broken)
         pxi_adapt_broken (core, subtask->branch);
     if (pxi_list_is_empty (&subtask->attempts))
         pxi_branch_return (core, subtask, &why, peer, PX_OK);
     else
         pass_reason (core, subtask, returned->blob, peer);
+}
+
+/* Free an attempt that has begun and will have no result. Its next attempt will want to know its orphans. */
+static void drop_lost (pxi_core *core, pxi_attempt_state *attempt, const pxi_returned *why)
+{
+    pxi_subtask *subtask = attempt->subtask;
+    count_extra (core, attempt);
+    if (!why->run_ns)
+        pxi_subtree_estimate (core, attempt);
+    if (subtask->n_attempts == 1)
+        pxi_adopt_seek (core, attempt);
+    pxi_branch_attempt_free (core, attempt);
+    end_race (subtask);
 }
 
 /* Takes the blob of `why`, if the worker has sent one. */
@@ -501,8 +563,7 @@ static void lost (pxi_core *core, pxi_attempt_state *attempt, const pxi_returned
     subtask->job->away.n_lost++;
     if (subtask->spec.resources.cpus)
         pxi_demand_result (attempt, PXI_RESULT_LOST);
-    count_extra (core, attempt);
-    pxi_branch_attempt_free (core, attempt);
+    drop_lost (core, attempt, why);
     if (subtask->first) {
         pxi_verify_undone (core, subtask);
         return;
@@ -518,8 +579,11 @@ static void lost (pxi_core *core, pxi_attempt_state *attempt, const pxi_returned
     pxi_branch_give_back (core, subtask);
 }
 
+/* The worker may only stand still. When it goes on, it would send out the whole subtree again. */
 void pxi_branch_lost (pxi_core *core, pxi_attempt_state *attempt)
 {
+    if (attempt->peer && attempt->peer->unresponsive && attempt->subtask->job->nests)
+        cancel_at_peer (core, attempt);
     lost (core, attempt, &(pxi_returned){0});
 }
 
@@ -597,6 +661,9 @@ void pxi_branch_result (pxi_core *core, pxi_attempt_state *attempt, const pxi_re
         pxi_verify_result (core, attempt, returned);
         return;
     }
+    if (returned->run_ns)
+        attempt->spent_ns = pxi_add_signed (returned->run_ns, returned->beyond_ns);
+    subtask->job->nests |= returned->beyond_ns > 0;
     if (subtask->spec.resources.cpus)
         pxi_demand_result (attempt, was_too_large (core, where, returned) ? PXI_RESULT_CANNOT
                                                                           : returned->result);
@@ -613,8 +680,7 @@ void pxi_branch_result (pxi_core *core, pxi_attempt_state *attempt, const pxi_re
         pxi_bystander_cannot (subtask->job, where, PX_ETOOBIG);
         break;
     case PXI_RESULT_CRASHED:
-        count_extra (core, attempt);
-        pxi_branch_attempt_free (core, attempt);
+        drop_lost (core, attempt, returned);
         if (!pxi_once_ends (core, subtask, where, returned))
             pxi_retry_crashed (core, subtask, where, returned);
         return;
@@ -704,11 +770,23 @@ void pxi_branch_message (pxi_core *core, pxi_peer *from, const pxi_result_messag
 
 /* ---- endings -------------------------------------------------------------------------------- */
 
-bool pxi_branch_known (pxi_core *core, uint64_t id)
+/* Return the subtask if it has no outcome yet, else NULL. */
+static pxi_subtask *open_subtask (const pxi_core *core, uint64_t id)
 {
     pxi_subtask *subtask = pxi_map_pointer (&core->subtasks, id);
-    if (!subtask || subtask->first)
+    return subtask && !subtask->first ? subtask : NULL;
+}
+
+/* Its attempts count as no work and as no waste: most likely, one of them has just computed that outcome. */
+bool pxi_branch_known (pxi_core *core, uint64_t id)
+{
+    pxi_subtask *subtask = open_subtask (core, id);
+    if (!subtask)
         return false;
+    PXI_LIST_EACH_OF (pxi_attempt_state, attempt, in_subtask, &subtask->attempts) {
+        attempt->spent_ns = 0;
+        pxi_subtree_attempt_ends (core, attempt);
+    }
     pxi_branch_drop (core, subtask);
     return true;
 }
@@ -718,8 +796,11 @@ void pxi_branch_closed (pxi_core *core, const pxi_event *event)
 {
     uint64_t id = event->branch;
     if (event->subtask) {
-        if (pxi_branch_known (core, event->subtask))
+        pxi_subtask *subtask = open_subtask (core, event->subtask);
+        if (subtask) {
+            pxi_branch_drop (core, subtask);
             SAY (core, "s%llu no longer wanted -> cancelled", SAY_ID (event->subtask));
+        }
         return;
     }
     pxi_branch *branch = pxi_map_pointer (&core->branches, id);

@@ -1,4 +1,4 @@
-/* Subtasks away and their attempts (branch.c), and those that crashed or start at most once (retry.c). */
+/* Subtasks away and their attempts (branch.c), and those that are retried or start at most once (retry.c). */
 #ifndef PXI_CORE_BRANCH_H
 #define PXI_CORE_BRANCH_H
 
@@ -14,6 +14,10 @@ pxi_subtask *pxi_branch_subtask_new (pxi_core *core, pxi_job *job, const pxi_tak
 pxi_subtask *pxi_branch_subtask (pxi_core *core, pxi_job *job, const pxi_taken *taken);
 pxi_attempt_state *pxi_branch_attempt (pxi_core *core, pxi_subtask *subtask, pxi_peer *peer,
                                        bool speculative);
+/* Make an attempt for an orphan at `holder` (NULL = here). It begins no work, so the branch number does not stop it. */
+pxi_attempt_state *pxi_branch_adoption (pxi_core *core, pxi_subtask *subtask, pxi_peer *holder);
+/* Cancel one of two attempts of a subtask. */
+void pxi_branch_withdraw (pxi_core *core, pxi_attempt_state *attempt);
 void pxi_branch_attempt_free (pxi_core *core, pxi_attempt_state *attempt);
 pxi_attempt_state *pxi_branch_find (pxi_core *core, const pxi_peer *peer, pxi_key key);
 void pxi_branch_give_back (pxi_core *core, pxi_subtask *subtask);
@@ -56,11 +60,12 @@ void pxi_retry_crashed (pxi_core *core, pxi_subtask *subtask, const pxi_peer *wh
                         const pxi_returned *how);
 /* Give a subtask back to its executor or, if it has crashed, let it wait for another peer. */
 void pxi_retry_put_back (pxi_core *core, pxi_subtask *subtask);
-/* End subtasks that have crashed and that no other peer can try. */
+/* End subtasks that have crashed and that no other peer can try, and start those with orphans in an idle slot. */
 void pxi_retry_look (pxi_core *core, pxi_job *job);
 /* Restart the time for which a crashed subtask waits for a peer. A refusal does not, or the wait would never end. */
 void pxi_retry_renew (const pxi_core *core, pxi_subtask *subtask);
-/* Let a subtask without an attempt wait for a peer if it has crashed and may not run here. Return whether it does. */
+/* Let a subtask without an attempt wait for a peer if it has orphans, or has crashed and may not run here. Return
+ * whether it does. */
 bool pxi_retry_keeps (pxi_core *core, pxi_subtask *subtask);
 /* Return the peer that must not get a subtask that has crashed; 0 = none. */
 uint64_t pxi_retry_avoids (const pxi_subtask *subtask);

@@ -22,13 +22,16 @@
 #include "core/members/borders.h"
 #include "core/members/handshake.h"
 #include "core/members/view.h"
+#include "core/orphans/orphans.h"
 #include "core/place.h"
 #include "core/programs/programs.h"
+#include "core/sent.h"
 #include "core/shared.h"
 #include "core/shares.h"
 #include "core/slots.h"
 #include "core/state.h"
 #include "core/straggler.h"
+#include "core/subtree.h"
 #include "core/unable.h"
 #include "core/verify.h"
 #include "core/worker.h"
@@ -99,6 +102,7 @@ typedef struct whole_core {
     pxi_lasting lasting;
     pxi_core_data data;
     pxi_admission admission;
+    pxi_orphans orphans;
     pxi_reservation ring[PXI_RESERVATIONS_MAX];
     pxi_shares shares;
     pxi_unable unable[PXI_PEER_MODULES_MAX];
@@ -122,6 +126,7 @@ pxi_core *pxi_core_new (const pxi_core_config *config)
     pxi_list_init (&core->admission->claims);
     core->shares = &whole->shares;
     core->unable = whole->unable;
+    core->orphans = &whole->orphans;
     core->config = *config;
     core->self = config->self;
     if (config->has_journal)
@@ -150,6 +155,7 @@ pxi_core *pxi_core_new (const pxi_core_config *config)
     pxi_request_init (core->requests, config->seed);
     const bool has_data = pxi_data_init (core);
     pxi_shares_init (core);
+    pxi_orphans_init (core);
     core->view = pxi_core_alloc (core, config->view_max * sizeof *core->view);
     if (core->view && has_data)
         pxi_view_init (core);
@@ -201,6 +207,7 @@ void pxi_core_free (pxi_core **core_p)
     if (!core)
         return;
     *core_p = NULL;
+    pxi_orphans_free_all (core);
     PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs)
         pxi_demand_free (core, job); /* returns the waiting subtasks to the job's list */
     pxi_data_free_all (core);
@@ -463,6 +470,9 @@ static void hand_on (pxi_core *core, pxi_peer *from, const pxi_message *message)
     case PXI_DATA:
         pxi_data_receive (core, from, message);
         break;
+    case PXI_ORPHANS:
+        pxi_orphans_message_came (core, from, &message->orphans);
+        break;
     }
 }
 
@@ -571,6 +581,11 @@ static void on_duration (pxi_core *core, const pxi_event *event)
         pxi_feed_all (core, job);
 }
 
+static void on_handed (pxi_core *core, const pxi_event *event)
+{
+    (event->taken->adopts ? pxi_adopt_handed : pxi_recipe_handed) (core, event);
+}
+
 typedef void event_handler (pxi_core *core, const pxi_event *event);
 
 static event_handler *const event_handlers[] = {
@@ -615,7 +630,7 @@ static event_handler *const event_handlers[] = {
     [PXI_EV_RESTORE] = pxi_kept_restore,
     [PXI_EV_BETTER] = pxi_handshake_better,
     [PXI_EV_NEIGHBOURS] = pxi_slots_beside,
-    [PXI_EV_HANDED] = pxi_recipe_handed,
+    [PXI_EV_HANDED] = on_handed,
     [PXI_EV_READ] = pxi_read_event,
     [PXI_EV_UNSPILLED] = pxi_known_unspilled,
     [PXI_EV_PUBLISH] = pxi_hold_publish,
@@ -687,7 +702,7 @@ void pxi_core_step (pxi_core *core, const pxi_event *event, pxi_actions *actions
     bool is_news = event->kind == PXI_EV_FINISHED || event->kind == PXI_EV_ACTIVE ||
                    event->kind == PXI_EV_PROGRESS || event->kind == PXI_EV_DURATION;
     if (!is_news)
-        pxi_worker_flush (core);
+        pxi_sent_flush (core);
     if (event_handlers[event->kind])
         event_handlers[event->kind](core, event);
     finish_step (core);
@@ -767,10 +782,10 @@ uint32_t pxi_core_runs (const pxi_core *core, pxi_run_look *looks, uint32_t max)
     uint32_t n = 0;
     PXI_LIST_EACH_OF (const pxi_run, run, in_core, &core->all_runs) {
         if (n < max)
-            looks[n] = (pxi_run_look){run->id,         run->master ? run->master->record.id : 0,
-                                      run->spec.key,   run->job->id,
-                                      run->started_ns, run->waits,
-                                      run->spec.device};
+            looks[n] = (pxi_run_look){run->id,          run->master ? run->master->record.id : 0,
+                                      run->spec.key,    run->job->id,
+                                      run->started_ns,  run->waits,
+                                      run->spec.device, run->orphan.since_ns != 0};
         n++;
     }
     return n;
@@ -803,6 +818,7 @@ static uint32_t look_at_attempts (const pxi_core *core, const pxi_subtask *subta
                 .sent_ns = attempt->sent_ns,
                 .started_ns = estimate_start_ns (attempt),
                 .blob = subtask->spec.blob,
+                .adopts = attempt->adopts,
             };
         n++;
     }
@@ -849,8 +865,9 @@ pxi_overhead pxi_core_overhead (const pxi_core *core, pxi_job_id id)
     const pxi_job *job = entry ? PXI_LIST_ENTRY (entry, const pxi_job, by_id) : NULL;
     if (!job)
         return (pxi_overhead){0};
-    return (pxi_overhead){pxi_above (job->away.held_ns, job->away.ran_ns), job->away.extra_ns,
-                          job->away.n_lost};
+    const pxi_run *root = pxi_map_pointer (&core->runs, job->runs.root);
+    return (pxi_overhead){pxi_above (job->away.held_ns, job->away.ran_ns),
+                          root ? pxi_subtree_of (core, root).below_ns : 0, job->away.n_lost};
 }
 
 /* Read which slots of devices are held: by their holders, and by the devices. */
@@ -886,6 +903,7 @@ void pxi_core_sizes_read (const pxi_core *core, pxi_core_sizes *sizes)
         .claims = pxi_map_size (&core->requests->claims),
         .needs = pxi_map_size (&core->requests->blocked) + core->requests->n_needers,
         .known = core->requests->n_here,
+        .orphans = pxi_orphans_count (core),
         .slots_leased = core->slots_leased,
         .kept_roots = core->lasting->n_roots,
         .finished = core->lasting->n_finished,

@@ -231,6 +231,7 @@ typedef struct pxi_run_look {
     uint64_t started_ns;
     bool waits;      /* for its shared input: no executor has it */
     uint32_t device; /* 0 = in a slot */
+    bool is_orphan;  /* its master is lost, and it waits to be adopted */
 } pxi_run_look;
 
 uint32_t pxi_core_runs (const pxi_core *core, pxi_run_look *looks, uint32_t max);
@@ -241,15 +242,17 @@ typedef struct pxi_away_look { /* one attempt of ours elsewhere (or a redo here:
     pxi_job_id job;
     uint64_t sent_ns, started_ns; /* the latter is an estimate; 0 = it waits for a slot */
     uint64_t blob;                /* of its input */
+    bool adopts;                  /* it was an orphan there already */
 } pxi_away_look;
 
 uint32_t pxi_core_away (const pxi_core *core, pxi_away_look *looks, uint32_t max);
 
-/* Slot time that the attempts of a job have lost, in ns. */
+/* Slot time of the attempts of a job, in ns. */
 typedef struct pxi_overhead {
     uint64_t scheduling_ns; /* remote slots that waited for an input, or for a result to be sent */
-    uint64_t duplicate_ns;  /* attempts whose result was not used */
-    uint64_t n_lost;        /* number of those that were lost */
+    uint64_t
+        below_ns; /* all attempts below its root, at any peer, used or not; 0 = that is elsewhere */
+    uint64_t n_lost; /* number of attempts that were lost */
 } pxi_overhead;
 
 /* Return the overhead of the attempts that this peer has sent for the job so far. */
@@ -312,7 +315,8 @@ typedef struct pxi_core_sizes {
     uint32_t claims;       /* requests that this peer is the home of, and that somebody computes */
     /* subtasks that have their outcome, and wait for another result to compare */
     uint32_t repeats;
-    uint32_t known; /* results kept: these do not return to zero */
+    uint32_t orphans; /* results kept for lost masters, and entries about them */
+    uint32_t known;   /* results kept: these do not return to zero */
     /* jobs whose root other peers have, too, or whose outcome is wanted here */
     uint32_t kept_roots;
     uint32_t finished;                     /* results that are kept for these */

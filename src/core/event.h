@@ -70,7 +70,7 @@ typedef enum pxi_event_kind {
      * input, and the task in it that did so */
     PXI_EV_FINISHED,
     PXI_EV_BRANCH_CLOSED, /* branch, or only subtask: it is joined or no longer wanted */
-    PXI_EV_PROGRESS,      /* run, progress: subtasks done below it */
+    PXI_EV_PROGRESS,      /* run, progress: subtasks done below it; run_ns: its slot time so far */
     PXI_EV_JOB_CANCEL,    /* job: cancel the root here and all below */
     PXI_EV_FLUSH,         /* nothing more is at hand: results that were gathered go out */
     /* module, task, run_ns: sample of a subtask that ran in place (history), with size_bytes (of its input),
@@ -124,7 +124,8 @@ typedef enum pxi_event_kind {
     PXI_EV_MISMATCH,
 
     /* job, taken (one), data (what it names): a subtask that makes or names data, or states resources. Its executor
-     * never runs it by itself, and hands it over again after a PXI_DO_GIVE_BACK */
+     * never runs it by itself, and hands it over again after a PXI_DO_GIVE_BACK. Or one that `adopts`, which is an
+     * ordinary one after that */
     PXI_EV_HANDED,
     /* job, run, token, data: a task below that run wants these bytes. Answered by PXI_DO_READ. flag: no longer.
      * is_stored: the task keeps them itself */
@@ -215,6 +216,7 @@ typedef struct pxi_taken {
     pxi_cost_declared declared; /* what its task says of this input */
     uint64_t limit_ns;          /* and how long it may run; 0 = any time */
     uint64_t run;               /* run that it is below */
+    bool adopts;                /* its name has the key of an orphan of that run */
     uint64_t parent; /* for the driver, which sets attempt.parent: as in pxi_note_request */
     /* job, module, task, size, blob filled; key.subtask = subtask. shared, and a shared_blob of its own, where its
      * branch has a shared input */
@@ -278,6 +280,9 @@ typedef struct pxi_event {
     uint64_t subtask;
     pxi_comparison comparison;
     uint64_t copy; /* FINISHED of an attempt with a request, OK: another handle of the result */
+    /* FINISHED of an attempt with a family, OK: a handle of the result for any other master; 0 = none may have it */
+    uint64_t spare;
+    uint32_t spare_bytes; /* that it takes beside the result */
     uint32_t copies;
     /* FINISHED of the root of a job with copies: what became of it, also if it failed */
     uint64_t outcome;

@@ -13,6 +13,7 @@
 #include "core/lease.h"
 #include "core/members/handshake.h"
 #include "core/members/view.h"
+#include "core/sent.h"
 #include "core/shares.h"
 #include "core/slots.h"
 #include "core/state.h"
@@ -73,7 +74,7 @@ void pxi_lease_assign (pxi_lease *lease, pxi_account *account)
 /* Offer the lease's slots to its master. */
 void pxi_lease_offer (pxi_core *core, const pxi_lease *lease, uint64_t probe, pxi_job_id job)
 {
-    pxi_worker_flush (core); /* what made the slot free comes first */
+    pxi_sent_flush (core); /* what made the slot free comes first */
     SEND (core, lease->master, PXI_OFFER,
           .offer = {.probe = probe,
                     .job = job,

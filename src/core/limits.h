@@ -81,7 +81,10 @@ enum {
     PXI_FINISHED_MAX = 1 << 16, /* results of subtasks that an heir keeps for one root */
     PXI_DATA_MAX = 1 << 18,     /* results that one peer owns, holds for others, and reads */
     PXI_SHARED_KEPT_MAX = 64,   /* shared inputs that nobody needs now, however small they are */
+    PXI_ORPHANS_MAX = 1500,     /* in one list: it fits an envelope beside a full dispatch */
+    PXI_KEPT_RESULTS_MAX = 1 << 14, /* that a worker keeps in case their masters are lost */
 };
+#define PXI_KEPT_RESULTS_BYTES (UINT64_C (64) << 20) /* of those results */
 #define PXI_DATA_FULL_TEXT                                                                         \
     "too many resident results (results kept on their workers), over 262,144 for one peer: close " \
     "branches whose results are no longer needed, or make fewer and larger results"

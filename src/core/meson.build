@@ -1,8 +1,8 @@
 core_need_src = files('need.c') # also of peer-run
 core_src = core_need_src + files(
   'adapt.c', 'branch.c', 'bystander.c', 'core.c', 'cost.c', 'crashers.c', 'estimate.c', 'feed.c', 'fit.c',
-  'forecast.c', 'idle.c', 'job.c', 'lease.c', 'permit.c', 'pick.c', 'place.c', 'queued.c', 'reserve.c', 'retry.c', 'shared.c',
-  'shares.c', 'slots.c', 'straggler.c', 'timer.c', 'unable.c', 'verify.c', 'why.c', 'worker.c',
+  'forecast.c', 'idle.c', 'job.c', 'lease.c', 'permit.c', 'pick.c', 'place.c', 'queued.c', 'reserve.c', 'retry.c', 'sent.c',
+  'shared.c', 'shares.c', 'slots.c', 'straggler.c', 'subtree.c', 'timer.c', 'unable.c', 'verify.c', 'why.c', 'worker.c',
   'admission/admit.c', 'admission/claims.c', 'admission/demand.c', 'admission/ledger.c', 'admission/queues.c',
   'data/data.c', 'data/hold.c', 'data/lineage.c', 'data/near.c', 'data/pinned.c', 'data/read.c', 'data/recipe.c',
   'data/relay.c', 'data/tracker.c',
@@ -12,6 +12,7 @@ core_src = core_need_src + files(
   'failover/heir.c', 'failover/inherit.c', 'failover/kept.c', 'failover/periodic.c', 'failover/start.c',
   'members/borders.c', 'members/removals.c',
   'members/detection.c', 'members/gossip.c', 'members/handshake.c', 'members/news.c', 'members/patience.c', 'members/view.c',
+  'orphans/adopt.c', 'orphans/keep.c',
   'programs/bring.c', 'programs/spread.c',
   'requests/chase.c', 'requests/home.c', 'requests/known.c', 'requests/replaced.c', 'requests/request.c')
 # core/limits.h must not be found as <limits.h>.

@@ -277,6 +277,10 @@ typedef struct pxi_attempt {
     pxi_request_name request; /* that its master computes by it; all 0 = none */
     pxi_request_name parent;  /* nearest request above it, which needs it; all 0 = none */
     pxi_trail trail;
+    /* For core/orphans/orphans.h. */
+    pxi_request_name name; /* of its task, input and shared input; all 0 = it cannot be adopted */
+    uint64_t family;       /* of the run that it is below; 0 = no other run will ask for it */
+    bool has_orphans;      /* the list in its message is for it */
     /* share of the subtasks below it that are repeated elsewhere, to compare results */
     uint32_t verify_ppm;
     /* its subtask never starts again once it may have started (core/retry.c) */
@@ -356,6 +360,7 @@ typedef struct pxi_returned {
     pxi_result result;
     uint32_t size_bytes;
     uint64_t run_ns;
+    int64_t beyond_ns;     /* its `spent_ns`, as in a report, less run_ns */
     uint64_t blob;         /* local handle of the payload; not on the wire */
     uint32_t err;          /* of a failure, px_err; not on the wire. 0 = not known */
     uint32_t device;       /* that it was done on, or that failed it; 0 = a slot */
@@ -368,7 +373,23 @@ typedef struct pxi_report { /* of one attempt in hand, worker to master */
     pxi_key key;
     uint64_t run_ns;   /* since it started there; 0 = it has ended, and its result is on its way */
     uint64_t progress; /* subtasks done below it */
+    /* slot time with all attempts below it, as far as this master is to count it; 0 = it has no subtasks */
+    uint64_t spent_ns;
+    uint64_t family; /* of its subtasks, if it was adopted; else 0, since the master can tell */
+    bool waits;      /* some of its subtasks are at other peers now */
 } pxi_report;
+
+/* A result or a run that a repeated subtask may adopt (core/orphans/orphans.h). */
+typedef struct pxi_orphan {
+    uint64_t key; /* first half of its name */
+    uint64_t holder, family;
+    uint32_t work_ms; /* that it saves; UINT32_MAX = it still runs */
+} pxi_orphan;
+
+typedef struct pxi_orphan_list {
+    const pxi_orphan *items;
+    uint32_t n;
+} pxi_orphan_list;
 
 /* The outcome of a comparison of two results of one subtask. Its values are on the wire, as places in pxi_verified. */
 typedef enum pxi_comparison {
@@ -432,6 +453,7 @@ typedef struct pxi_probe_message {
     const pxi_attempt *attempts; /* that ride along */
     uint64_t each_ns;            /* what each of them takes, about; 0 = not known */
     pxi_demand_list demands;
+    pxi_orphan_list orphans; /* for the attempts with has_orphans */
     /* A probe for a device has neither attempts nor `reserve`. */
     bool for_device;
     bool needs_device; /* no slot can do it */
@@ -476,8 +498,9 @@ typedef struct pxi_dispatch_message {
     uint64_t lease;
     uint32_t n_attempts;
     const pxi_attempt *attempts;
-    const char *need; /* as in a probe */
+    const char *need; /* this and the rest: as in a probe */
     pxi_demand_list demands;
+    pxi_orphan_list orphans;
 } pxi_dispatch_message;
 
 typedef struct pxi_decline_message {
@@ -500,14 +523,16 @@ typedef struct pxi_result_message {
 typedef struct pxi_cancel_message {
     uint32_t n_keys;
     const pxi_key *keys;
+    bool is_lost; /* the run above them is repeated elsewhere, and may adopt them */
 } pxi_cancel_message;
 
 typedef struct pxi_handshake_message {
     uint64_t number;
     uint32_t n_keys;
     const pxi_key *keys;
-    uint64_t patience_ns; /* of the sender, in a network pause */
-    bool is_only_choice;  /* it has no other worker for the attempts */
+    uint32_t n_duplicates; /* the first keys: speculative attempts, and those below one */
+    uint64_t patience_ns;  /* of the sender, in a network pause */
+    bool is_only_choice;   /* it has no other worker for the attempts */
 } pxi_handshake_message;
 
 typedef struct pxi_ack_message {
@@ -609,6 +634,29 @@ typedef struct pxi_data_message {
     uint64_t offset; /* not on the wire: where the bytes begin in the sender's blob */
 } pxi_data_message;
 
+/* Words of an ORPHANS message. Their values are on the wire. */
+typedef enum pxi_orphans_word {
+    PXI_ORPHANS_SEEK = 1, /* to all peers: the sender is the family's guardian. What is there? */
+    PXI_ORPHANS_LIST = 2, /* to a SEEK */
+    PXI_ORPHANS_ASK = 3,  /* to its guardian or master: is the family still wanted? */
+    PXI_ORPHANS_UNWANTED = 4, /* to an ASK */
+    PXI_ORPHANS_WANTED = 5,   /* to an ASK: its results are */
+    PXI_ORPHANS_AWAITED = 6,  /* to an ASK: its runs are, too, because an adopter may still come */
+    PXI_ORPHANS_ADOPT = 7,    /* to a holder: the orphan of this name is now the attempt `key` */
+} pxi_orphans_word;
+
+typedef struct pxi_orphans_message {
+    pxi_orphans_word word;
+    pxi_job_id job;
+    uint64_t family;
+    uint64_t reported_ns; /* SEEK: time since the family's master has last reported */
+    pxi_orphan_list list;
+    /* Of ADOPT. */
+    pxi_request_name name;
+    pxi_key key;
+    uint64_t new_family; /* as in pxi_attempt */
+} pxi_orphans_message;
+
 /* ---- messages -------------------------------------------------------------------------------- */
 
 #define PXI_MESSAGES(X)                                                                            \
@@ -638,7 +686,8 @@ typedef struct pxi_data_message {
     X (CHASE, 24)         /* from home to home: looks for requests that wait for each other */     \
     X (INHERIT, 25)       /* to an heir: the root of a job, or results of its subtasks */          \
     X (HEIR, 26)          /* to an INHERIT, and other words about a kept root */                   \
-    X (DATA, 27)          /* about results that stay */
+    X (DATA, 27)          /* about results that stay */                                            \
+    X (ORPHANS, 28)       /* about subtrees whose master is lost */
 
 typedef enum pxi_message_kind {
 #define PXI_MESSAGES_ENUM(name, value) PXI_##name = value,
@@ -646,7 +695,7 @@ typedef enum pxi_message_kind {
 #undef PXI_MESSAGES_ENUM
 } pxi_message_kind;
 
-#define PXI_MESSAGE_LAST PXI_DATA
+#define PXI_MESSAGE_LAST PXI_ORPHANS
 
 typedef struct pxi_message {
     pxi_message_kind kind;
@@ -688,6 +737,7 @@ typedef struct pxi_message {
         pxi_inherit_message inherit;
         pxi_heir_message heir;
         pxi_data_message data;
+        pxi_orphans_message orphans;
     };
 } pxi_message;
 

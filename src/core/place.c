@@ -24,6 +24,7 @@
 #include "core/fit.h"
 #include "core/forecast.h"
 #include "core/members/view.h"
+#include "core/orphans/orphans.h"
 #include "core/pick.h"
 #include "core/place.h"
 #include "core/programs/programs.h"
@@ -328,6 +329,7 @@ static void send_probe (pxi_core *core, pxi_job *job, pxi_peer *peer,
         probe->n_inlined = n_inlined;
         message->attempts = specs;
         message->n_attempts = n_inlined;
+        message->orphans = pxi_adopt_attach (core, specs, n_inlined);
         message->early = ahead;
         message->each_ns = ahead        ? inlined[0]->expected_ns
                            : job->nests ? 0
@@ -360,11 +362,12 @@ static void probe_inline (pxi_core *core, pxi_job *job, pxi_peer *peer,
         send_probe (core, job, peer, attempts, n, ahead);
 }
 
-/* Return a subtask that has crashed, but not at this peer; NULL = none. */
-static pxi_subtask *retry_for (const pxi_job *job, const pxi_peer *peer)
+/* Return a subtask of core/retry.c that this peer may get; NULL = none. */
+static pxi_subtask *retry_for (const pxi_core *core, const pxi_job *job, const pxi_peer *peer)
 {
     PXI_LIST_EACH_OF (pxi_subtask, subtask, in_retry, &job->away.retry) {
-        if (pxi_retry_avoids (subtask) != peer->record.id && !pxi_branch_full (subtask->branch))
+        if (pxi_retry_avoids (subtask) != peer->record.id && !pxi_branch_full (subtask->branch) &&
+            !pxi_adopt_is_seeking (core, subtask))
             return subtask;
     }
     return NULL;
@@ -396,8 +399,9 @@ static uint32_t batch_for (const pxi_core *core, pxi_job *job, const pxi_peer *p
 
 static void ask (pxi_core *core, pxi_job *job, pxi_peer *peer)
 {
-    pxi_subtask *again = retry_for (job, peer);
-    if (again && fits_probe (core, peer, again->spec.size_bytes)) {
+    pxi_subtask *again = retry_for (core, job, peer);
+    /* A list of orphans is too large to be sent to a peer that may be busy. */
+    if (again && again->crashed_at && fits_probe (core, peer, again->spec.size_bytes)) {
         pxi_list_remove (&again->in_retry);
         probe_inline (core, job, peer, &again, 1, false);
     } else if (again || !carries_subtasks (core, job, peer)) {
@@ -463,7 +467,7 @@ static void seek (pxi_core *core, pxi_job *job)
     pxi_reserve_lapse (core, job);
     while (may_ask (core, job)) {
         pxi_peer *peer = pick_for (core, job);
-        if (!peer || (!job->place.surplus && !retry_for (job, peer)))
+        if (!peer || (!job->place.surplus && !retry_for (core, job, peer)))
             break;
         ask (core, job, peer);
     }
@@ -585,7 +589,7 @@ static void dispatch_taken (pxi_core *core, pxi_job *job, const pxi_take *take,
     pxi_attempt *specs = pxi_core_scratch (core, PXI_DISPATCH_MAX * sizeof *specs);
     uint32_t n = 0;
     bool there = specs && pxi_place_still_there (take);
-    pxi_subtask *again = there ? retry_for (job, take->peer) : NULL;
+    pxi_subtask *again = there ? retry_for (core, job, take->peer) : NULL;
     if (again)
         n += add_to_dispatch (core, &specs[n], again, take, false);
     for (uint32_t i = 0; i < event->n_taken; i++) {
@@ -611,10 +615,12 @@ static void dispatch_taken (pxi_core *core, pxi_job *job, const pxi_take *take,
         pxi_place_decline (core, take->peer, job->id, take->lease, 0);
         return;
     }
-    SEND (
-        core, take->peer, PXI_DISPATCH,
-        .dispatch = {
-            .lease = take->lease, .attempts = specs, .n_attempts = n, .need = pxi_fit_need (job)});
+    SEND (core, take->peer, PXI_DISPATCH,
+          .dispatch = {.lease = take->lease,
+                       .attempts = specs,
+                       .n_attempts = n,
+                       .need = pxi_fit_need (job),
+                       .orphans = pxi_adopt_attach (core, specs, n)});
     ask_on (core, job, take->peer);
 }
 

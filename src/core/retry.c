@@ -1,6 +1,9 @@
-/* Subtasks that have crashed the process that ran them: the master's side.
+/* Subtasks whose next attempt the core places itself: the master's side.
  *
- * Such a subtask is not run where it could take others with it. It waits for another peer. If there is none, an
+ * A subtask with orphans waits until they are known, and then for a slot at any peer. It has to be a run of its own,
+ * because only its descendants may adopt them (core/orphans/adopt.c).
+ *
+ * A subtask that has crashed the process that ran it is not run where it could take others with it. It waits for another peer. If there is none, an
  * isolated executor here tries it, or else the peer where it crashed: its process may have been killed from outside.
  * After PXI_CRASHES_MAX crashes, that is its outcome.
  *
@@ -11,9 +14,12 @@
 #include "core/data/data.h"
 #include "core/fit.h"
 #include "core/members/view.h"
+#include "core/orphans/orphans.h"
 #include "core/pick.h"
+#include "core/slots.h"
 #include "core/state.h"
 #include "core/straggler.h"
+#include "core/worker.h"
 
 #define RETRY_PATIENCE_NS (5 * PXI_SECOND) /* to find another peer */
 
@@ -79,10 +85,12 @@ static bool may_try_here (pxi_core *core, const pxi_subtask *subtask)
 
 bool pxi_retry_keeps (pxi_core *core, pxi_subtask *subtask)
 {
-    if (!subtask->crashed_at || (core->config.isolated && !subtask->job->unfit_here))
+    if (subtask->crashed_at ? core->config.isolated && !subtask->job->unfit_here
+                            : !pxi_adopt_has_hope (core, subtask))
         return false;
-    SAY (core, "s%llu has no attempt left, and has crashed before -> waits for a peer",
-         SAY_ID (subtask->id));
+    SAY (core, "s%llu has no attempt left, and %s", SAY_ID (subtask->id),
+         subtask->crashed_at ? "has crashed before -> waits for a peer"
+                             : "may have orphans -> waits for a slot");
     wait_for_another (core, subtask);
     return true;
 }
@@ -137,9 +145,32 @@ uint64_t pxi_retry_avoids (const pxi_subtask *subtask)
     return subtask->may_return ? 0 : subtask->crashed_at;
 }
 
+/* A job without a thread here asks for one by a run, because other jobs may never leave a slot idle. */
+static void look_at_adopter (pxi_core *core, pxi_subtask *subtask)
+{
+    const pxi_job *job = subtask->job;
+    if (pxi_adopt_is_seeking (core, subtask))
+        return;
+    if (!pxi_adopt_has_hope (core, subtask)) {
+        SAY (core, "s%llu has no orphans -> takeable again", SAY_ID (subtask->id));
+        pxi_list_remove (&subtask->in_retry);
+        pxi_branch_give_back (core, subtask);
+    } else if (!job->unfit_here && (pxi_slots_free (core) || !pxi_slots_busy (job)) &&
+               pxi_worker_redo (core, subtask, 0, false)) {
+        SAY (core, "s%llu has orphans, and a slot is free here -> redone here",
+             SAY_ID (subtask->id));
+        pxi_list_remove (&subtask->in_retry);
+        subtask->state = SUBTASK_AWAY;
+    }
+}
+
 void pxi_retry_look (pxi_core *core, pxi_job *job)
 {
     PXI_LIST_EACH_OF_SAFE (pxi_subtask, subtask, in_retry, &job->away.retry) {
+        if (!subtask->crashed_at) {
+            look_at_adopter (core, subtask);
+            continue;
+        }
         if (waits (core, subtask))
             continue;
         const pxi_returned crash = subtask->crash;

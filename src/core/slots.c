@@ -614,6 +614,7 @@ void pxi_slots_active (pxi_core *core, const pxi_event *event)
     core->slots_pending = true;
     core->seek_pending |=
         core->devices && !job->slots.active; /* a trial of a device may wait for it */
+    core->seek_pending |= !pxi_list_is_empty (&job->away.retry); /* a slot here may do */
     if (pxi_slots_free (core))
         pxi_worker_volunteer_soon (core, 0);
     pxi_straggler_idle (core, job);

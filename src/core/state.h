@@ -169,7 +169,7 @@ typedef struct pxi_job {
     /* Subtasks away, and their attempts (core/branch.c). */
     struct {
         pxi_list subtasks, branches;
-        pxi_list retry; /* subtasks that crashed: for other peers, or for isolated executors here */
+        pxi_list retry; /* subtasks that have crashed or have orphans (core/retry.c) */
         uint32_t n_attempts, n_extra; /* in flight: all attempts, and speculative ones */
         uint32_t extra_started;       /* speculative attempts so far */
         uint32_t held, held_max;      /* attempts at other peers, and their limit; 0 = none */
@@ -178,7 +178,6 @@ typedef struct pxi_job {
         uint64_t n_lost; /* attempts */
         /* time for which attempts with a result held a remote slot, and their run time there */
         uint64_t held_ns, ran_ns;
-        uint64_t moved; /* progress of attempts away; runs waiting for them report it too */
     } away;
     /* Expectations about its subtasks (core/estimate.c). */
     struct {
@@ -238,7 +237,7 @@ typedef struct pxi_branch {
 typedef enum subtask_state {
     SUBTASK_PLACING,  /* its first attempt travels in a probe that is not answered yet */
     SUBTASK_AWAY,     /* at least one attempt is in hand somewhere */
-    SUBTASK_RETRY,    /* it crashed, and waits for another peer */
+    SUBTASK_RETRY,    /* it waits for another peer: see core/retry.c */
     SUBTASK_REPEATED, /* it has its outcome, and is repeated or waits for that */
     SUBTASK_QUEUED,   /* it has data or resources, and waits in the core */
 } subtask_state;
@@ -271,7 +270,9 @@ typedef struct pxi_subtask {
     bool is_redone;               /* it computes a lost result again */
     struct pxi_size_queue *queue; /* in which it waits for resources; NULL = none */
     pxi_list in_sized;
-    const char *unfit; /* why it fails: no host has its resources */
+    pxi_list searches;  /* for the orphans of its attempts, the newest first */
+    uint64_t serial_ns; /* that of the run above it, if both are of one task */
+    const char *unfit;  /* why it fails: no host has its resources */
 } pxi_subtask;
 
 /* One attempt at a subtask of ours: at another peer, on a device, or (local != 0) repeated here. */
@@ -304,13 +305,18 @@ typedef struct pxi_attempt_state {
     /* its worker has reported that it has ended: its result is on its way */
     bool returns;
     uint64_t stalled_ns;
-    uint64_t runs_ns;       /* time when its worker last reported that it runs; 0 = never */
-    uint64_t travels_ns;    /* time when its input was last known to be on its way; 0 = never */
-    bool overtaken;         /* it was late, and another attempt was started */
-    bool late;              /* it may have arrived after its lease lapsed */
-    uint64_t progress;      /* finished subtasks below it, as last reported */
-    uint64_t progressed_ns; /* time when `progress` last rose, or when it was sent */
-    uint32_t device;        /* device of its worker or of this peer; 0 = a slot */
+    uint64_t runs_ns;          /* time when its worker last reported that it runs; 0 = never */
+    uint64_t travels_ns;       /* time when its input was last known to be on its way; 0 = never */
+    bool overtaken;            /* it was late, and another attempt was started */
+    bool late;                 /* it may have arrived after its lease lapsed */
+    uint64_t progress;         /* finished subtasks below it, as last reported */
+    uint64_t progressed_ns;    /* time when it was sent, or was last seen to get on or to wait */
+    uint32_t device;           /* device of its worker or of this peer; 0 = a slot */
+    bool adopts;               /* it was an orphan there already */
+    bool waits;                /* for other peers, as last reported */
+    uint64_t spent_ns, family; /* as last reported */
+    struct pxi_run *above;     /* run that its time is charged to; NULL = none */
+    pxi_list in_run;
 } pxi_attempt_state;
 
 /* A question in flight. */
@@ -352,6 +358,13 @@ typedef struct pxi_take {
     pxi_list in_core;
 } pxi_take;
 
+/* The master from which a run was adopted. */
+typedef struct pxi_former {
+    uint64_t peer, incarnation; /* peer 0 = there is none */
+    pxi_key key;
+    uint64_t family, told_ns;
+} pxi_former;
+
 /* An execution at this peer: for a master, of a root, or to repeat a subtask of ours. */
 typedef struct pxi_run {
     uint64_t id;
@@ -361,6 +374,7 @@ typedef struct pxi_run {
     pxi_attempt spec;
     pxi_list at_master, in_core;
     uint64_t started_ns, progress;
+    uint64_t attached_ns;  /* time when it got its present master */
     uint64_t suspended_ns; /* that of its job when it started */
     uint32_t crashes;      /* of a root: earlier runs of it that crashed */
     bool stopped;
@@ -375,6 +389,26 @@ typedef struct pxi_run {
     pxi_list in_shared;
     pxi_list in_sized; /* if it has resources, as is the next field */
     uint64_t gpus;
+    /* All below it (core/subtree.c). */
+    struct {
+        pxi_list attempts; /* in flight */
+        uint64_t own_ns,
+            ended_ns;        /* slot time of the run so far, and of attempts that have ended */
+        uint64_t hidden_ns;  /* of these, what other masters have counted; may wrap below 0 */
+        uint64_t told_ns[2]; /* in its last reports, the latest first */
+        uint64_t moved_ns;   /* time when it began, or when a subtask was last seen to end */
+        uint64_t serial_ns;  /* longest time without either, before a subtask was handed over */
+        uint64_t family;     /* of its subtasks; 0 = they cannot be adopted */
+        bool is_duplicate;   /* as its master said last */
+        bool is_lost;        /* it was handed back, so its master repeats it */
+    } tree;
+    /* For core/orphans/orphans.h. */
+    struct {
+        pxi_orphan_list adoptable; /* by its subtasks; holder 0 = adopted */
+        uint64_t since_ns;         /* time since which it is an orphan; 0 = it is none */
+        bool is_adopted;
+        pxi_former former;
+    } orphan;
 } pxi_run;
 
 enum { PXI_RATIO_ONE = 1024 }; /* 100 %, of all ratios below */
@@ -460,6 +494,7 @@ struct pxi_core {
     struct pxi_lasting *lasting;
     struct pxi_core_data *data;
     struct pxi_admission *admission;
+    struct pxi_orphans *orphans;
 
     struct pxi_devices *devices; /* NULL = none reported yet */
     pxi_timer device_timer;

@@ -4,8 +4,8 @@
  *
  * Evidence. Most of the job is done, at least SAMPLES_MIN run times of the same task are known, and the attempt is
  * older than their 95th percentile and than a multiple of their median. Or its worker answers no
- * question (core/members/handshake.c), or makes no progress (is_stuck ()). An attempt whose subtasks are being finished
- * is not late.
+ * question (core/members/handshake.c), or makes no progress (is_stuck ()). An attempt whose subtasks are being finished,
+ * or are at other peers, is not late: only the nearest master judges.
  *
  * A free slot: an idle slot here, or an offer in hand. A reservation is not enough, so a saturated cluster repeats
  * nothing. A master that cannot run the job itself asks for a slot when a worker is silent.
@@ -13,6 +13,10 @@
  * Budget. At most redo_percent of the attempts in flight are repeated, at least one; and the work at stake is at most
  * a twentieth of the work done, or half of it for the first. If the worker is silent or stuck, or has lost a race
  * before, an idle slot here is budget enough.
+ *
+ * In a tree, a duplicate adopts what other peers have of the first attempt (core/orphans/orphans.h). Below it, only a
+ * silent worker is evidence. It races only until it is ahead, or until the first attempt gets on again. So duplicates
+ * do not multiply with the depth of the tree.
  *
  * While a good part of a worker's slots has late attempts, nothing else goes there (pxi_pick_held_up ()). (After LATE:
  * Zaharia and others, 2008.) */
@@ -25,11 +29,13 @@
 #include "core/estimate.h"
 #include "core/members/handshake.h"
 #include "core/members/view.h"
+#include "core/orphans/orphans.h"
 #include "core/pick.h"
 #include "core/place.h"
 #include "core/slots.h"
 #include "core/state.h"
 #include "core/straggler.h"
+#include "core/subtree.h"
 #include "core/verify.h"
 #include "core/worker.h"
 
@@ -291,8 +297,8 @@ uint64_t pxi_straggler_age_ns (const pxi_core *core, const pxi_attempt_state *at
 }
 
 /* True if the worker answers but hardly computes: nothing below the attempt has ended for longer than any task of the
- * job has taken, and for longer than the attempt made progress before. Run times of similar attempts would not help,
- * because an attempt is as large as its subtasks. */
+ * job has taken, than its parent computed before it forked, and than the attempt made progress before. Run times of
+ * similar attempts would not help, because an attempt is as large as its subtasks. */
 static bool is_stuck (const pxi_core *core, const pxi_subtask *subtask)
 {
     const pxi_job *job = subtask->job;
@@ -302,7 +308,8 @@ static bool is_stuck (const pxi_core *core, const pxi_subtask *subtask)
     uint64_t until_ns = runs_until_ns (core, only);
     uint64_t still_ns = pxi_above (until_ns, only->progressed_ns);
     return still_ns > STUCK_HANDSHAKES * core->handshake_ns &&
-           still_ns > MULTIPLE * longest_ns (job) && still_ns > only->progressed_ns - only->sent_ns;
+           still_ns > MULTIPLE * pxi_max (longest_ns (job), subtask->serial_ns) &&
+           still_ns > only->progressed_ns - only->sent_ns;
 }
 
 static bool is_late (const pxi_core *core, const pxi_subtask *subtask, const pxi_peer *target,
@@ -320,7 +327,11 @@ static bool is_late (const pxi_core *core, const pxi_subtask *subtask, const pxi
     if (target && (pxi_branch_full (subtask->branch) || !pxi_demand_fits (subtask, target) ||
                    pxi_estimate_moves_much (core, subtask, target)))
         return false;
-    if (silent (subtask) || is_stuck (core, subtask))
+    if (silent (subtask))
+        return true;
+    if (subtask->job->nests && pxi_subtree_is_duplicate (only))
+        return false;
+    if (is_stuck (core, subtask))
         return true;
     if (subtask->is_anchored)
         return false;
@@ -370,12 +381,12 @@ pxi_subtask *pxi_straggler_pick (pxi_core *core, pxi_job *job, const pxi_peer *p
         if (at_stake_ns == UINT64_MAX)
             at_stake_ns = at_stake_now_ns (core, job);
         const pxi_peer *where = first_of (subtask)->peer;
-        if (silent (subtask) || is_stuck (core, subtask) || (where && where->beaten))
-            return subtask;
+        const bool is_exempt =
+            silent (subtask) || is_stuck (core, subtask) || (where && where->beaten);
         /* Repeating a late chunk costs less than it has taken already. */
         bool pays =
             subtask->spec.n_items || work_in_budget (job, at_stake_ns + lost_ns (core, subtask));
-        if (in_budget && pays)
+        if ((is_exempt || (in_budget && pays)) && pxi_adopt_seek (core, first_of (subtask)))
             return subtask;
     }
     return NULL;
@@ -401,6 +412,47 @@ static pxi_subtask *overdue (pxi_core *core, pxi_job *job, uint64_t *first_ns)
             break;
     }
     return found;
+}
+
+static uint64_t progress_of (const pxi_core *core, const pxi_attempt_state *attempt)
+{
+    const pxi_run *here = pxi_map_pointer (&core->runs, attempt->local);
+    return here ? pxi_subtree_of (core, here).progress : attempt->progress;
+}
+
+/* One subtask that ends shows no more than that a worker is not frozen, so it takes two reports in a row. */
+void pxi_straggler_reported (pxi_core *core, pxi_attempt_state *attempt, const pxi_report *report)
+{
+    pxi_subtask *subtask = attempt->subtask;
+    const bool moves =
+        report->progress > attempt->progress || (report->waits && !PXI_MUTANT (TREES_WAITING_LATE));
+    const bool gets_on =
+        moves && core->now_ns - attempt->progressed_ns < STUCK_HANDSHAKES * core->handshake_ns;
+    attempt->progress = pxi_max (attempt->progress, report->progress);
+    if (moves) {
+        attempt->progressed_ns = core->now_ns;
+        subtask->job->nests = true;
+    }
+    if (attempt != first_of (subtask) || subtask->first || subtask->n_attempts > 2)
+        return;
+    pxi_attempt_state *second =
+        PXI_LIST_ENTRY (subtask->attempts.previous, pxi_attempt_state, in_subtask);
+    if (second != attempt && report->run_ns && progress_of (core, second) > attempt->progress) {
+        SAY (core, "s%llu.%u at %s is behind its duplicate -> cancelled", SAY_ID (subtask->id),
+             attempt->number, pxi_core_name (attempt->peer));
+        attempt->peer->beaten = true;
+        pxi_branch_withdraw (core, attempt);
+        return;
+    }
+    if (!gets_on)
+        return;
+    if (second != attempt) {
+        SAY (core, "s%llu.%u at %s gets on again -> its duplicate is cancelled",
+             SAY_ID (subtask->id), attempt->number, pxi_core_name (attempt->peer));
+        pxi_branch_withdraw (core, second);
+    }
+    if (!pxi_list_is_empty (&subtask->searches) && pxi_subtree_family (core, attempt))
+        pxi_adopt_end (core, subtask, pxi_subtree_family (core, attempt));
 }
 
 static void redo_here (pxi_core *core, pxi_subtask *subtask)

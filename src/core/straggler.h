@@ -27,6 +27,8 @@ void pxi_straggler_watch (pxi_core *core, pxi_job *job);
 void pxi_straggler_idle (pxi_core *core, pxi_job *job);
 /* Handle PXI_EV_FETCHING. */
 void pxi_straggler_fetching (pxi_core *core, const pxi_event *event);
+/* Note whether the attempt gets on. If it races with another one, either may be cancelled. */
+void pxi_straggler_reported (pxi_core *core, pxi_attempt_state *attempt, const pxi_report *report);
 void pxi_straggler_timer (pxi_core *core, void *job);
 /* Return a late subtask that is worth another attempt at `peer` (NULL = here); NULL = none. */
 pxi_subtask *pxi_straggler_pick (pxi_core *core, pxi_job *job, const pxi_peer *peer);

@@ -1,8 +1,6 @@
 /* The worker: runs for masters, and offers of idle slots. Jobs are in core/job.c, slots among them in core/slots.c.
  *
  * Invariants: runs.n of a job is the number of its runs; a stopped run has no master any more. */
-#include <string.h>
-
 #include "core/admission/admission.h"
 #include "core/branch.h"
 #include "core/bystander.h"
@@ -13,13 +11,15 @@
 #include "core/failover/failover.h"
 #include "core/lease.h"
 #include "core/members/handshake.h"
-#include "core/members/patience.h"
 #include "core/members/view.h"
+#include "core/orphans/orphans.h"
 #include "core/pick.h"
 #include "core/programs/programs.h"
+#include "core/sent.h"
 #include "core/shared.h"
 #include "core/slots.h"
 #include "core/state.h"
+#include "core/subtree.h"
 #include "core/unable.h"
 #include "core/verify.h"
 #include "core/worker.h"
@@ -35,7 +35,6 @@ enum {
 #define HOST_BUSY_RETRY_NS PXI_SECOND
 #define STALE_NS                                                                                   \
     (16 * PXI_STOCK_NS) /* after which a run of the stock that has not begun goes back */
-#define SENT_FOR_NS(core) (4 * (core)->handshake_ns) /* a lost result is asked for within two */
 
 bool pxi_worker_can (const pxi_core *core, uint64_t module)
 {
@@ -53,8 +52,32 @@ static bool holds_device (const pxi_attempt *spec)
     return spec->device && !pxi_attempt_is_step (spec);
 }
 
+void pxi_worker_attach (pxi_core *core, pxi_run *run, pxi_peer *master)
+{
+    if (run->master) {
+        pxi_list_remove (&run->at_master);
+        run->master->n_runs--;
+    }
+    run->master = master;
+    if (!master)
+        return;
+    run->attached_ns = core->now_ns;
+    if (!master->n_runs)
+        master->mastered_ns = core->now_ns;
+    pxi_list_add_last (&master->runs, &run->at_master);
+    master->n_runs++;
+    master->last_subtask = pxi_max (master->last_subtask, run->spec.key.subtask);
+    pxi_handshake_begin (core, master);
+}
+
+/* The things that come with a new run. */
+typedef struct terms {
+    const pxi_lease *lease; /* that has its resources; NULL = none */
+    pxi_orphan_list orphans;
+} terms;
+
 static pxi_run *run_new (pxi_core *core, pxi_job *job, pxi_peer *master, const pxi_attempt *spec,
-                         const pxi_lease *lease)
+                         terms with)
 {
     uint64_t id = pxi_core_new_id (core);
     pxi_run *run = pxi_core_alloc_in (core, &core->runs, id, sizeof *run);
@@ -85,15 +108,11 @@ static pxi_run *run_new (pxi_core *core, pxi_job *job, pxi_peer *master, const p
     job->slots.sent += !run->spec.device; /* no thread takes it up */
     job->runs.came_ns = core->now_ns;
     if (spec->resources.cpus)
-        pxi_ledger_add (core, run, lease);
-    if (master) {
-        if (!master->n_runs)
-            master->mastered_ns = core->now_ns;
-        pxi_list_add_last (&master->runs, &run->at_master);
-        master->n_runs++;
-        master->last_subtask = pxi_max (master->last_subtask, spec->key.subtask);
-        pxi_handshake_begin (core, master);
-    }
+        pxi_ledger_add (core, run, with.lease);
+    pxi_subtree_run_begins (core, run);
+    pxi_adopt_run_begins (core, run, with.orphans);
+    run->master = NULL;
+    pxi_worker_attach (core, run, master);
     core->slots_pending = true;
     if (!run->waits)
         pxi_worker_begin (core, run);
@@ -113,7 +132,8 @@ void pxi_worker_begin (pxi_core *core, pxi_run *run)
              .repeats = is_root && pxi_inherit_repeats (core, job->id),
              .limit_ns = pxi_start_limit_ns (core, kept),
              .begun = is_root && (run->spec.key.attempt > 1 || (kept && kept->begun)),
-             .flag = crasher != NULL, .culprit = crasher ? crasher->culprit : 0);
+             .orphans = run->orphan.adoptable, .flag = crasher != NULL,
+             .culprit = crasher ? crasher->culprit : 0);
     action->attempt.shared_blob = run->shared ? run->shared->blob : 0;
     if (crasher)
         SAY (core, "s%llu.%u has crashed here %u times -> not started again",
@@ -121,10 +141,10 @@ void pxi_worker_begin (pxi_core *core, pxi_run *run)
 }
 
 static pxi_run *run_if_room (pxi_core *core, pxi_job *job, pxi_peer *master,
-                             const pxi_attempt *spec, const pxi_lease *lease)
+                             const pxi_attempt *spec, terms with)
 {
-    const bool has_room = pxi_branch_room (core) && pxi_ledger_admits (core, job, spec, lease);
-    return has_room ? run_new (core, job, master, spec, lease) : NULL;
+    const bool has_room = pxi_branch_room (core) && pxi_ledger_admits (core, job, spec, with.lease);
+    return has_room ? run_new (core, job, master, spec, with) : NULL;
 }
 
 static pxi_run *run_ours (pxi_core *core, pxi_subtask *subtask, uint32_t device, bool speculative,
@@ -137,7 +157,8 @@ static pxi_run *run_ours (pxi_core *core, pxi_subtask *subtask, uint32_t device,
         return NULL;
     pxi_attempt spec = subtask->spec;
     spec.device = attempt->device = device;
-    pxi_run *run = run_if_room (core, subtask->job, NULL, &spec, lease);
+    const terms with = {lease, pxi_adopt_attach (core, &spec, 1)};
+    pxi_run *run = run_if_room (core, subtask->job, NULL, &spec, with);
     if (!run) {
         pxi_branch_attempt_free (core, attempt);
         return NULL;
@@ -158,18 +179,11 @@ pxi_run *pxi_worker_admit (pxi_core *core, pxi_subtask *subtask, const pxi_lease
     return run_ours (core, subtask, 0, false, lease);
 }
 
-static void run_detach (pxi_run *run)
-{
-    if (!run->master)
-        return;
-    pxi_list_remove (&run->at_master);
-    run->master->n_runs--;
-    run->master = NULL;
-}
-
 static void run_free (pxi_core *core, pxi_run *run)
 {
-    run_detach (run);
+    pxi_worker_attach (core, run, NULL);
+    pxi_subtree_run_ends (run);
+    pxi_adopt_run_ends (core, run);
     pxi_read_end_run (core, run->id);
     pxi_list_remove (&run->in_core);
     pxi_map_remove (&core->runs, run->id, NULL);
@@ -207,17 +221,24 @@ void pxi_worker_stop (pxi_core *core, pxi_run *run)
 {
     if (run->stopped)
         return;
-    core->stats.attempts_abandoned += run->master != NULL;
+    core->stats.attempts_abandoned += run->master || run->orphan.since_ns;
     if (run->waits) {
         run_drop (core, run);
         return;
     }
-    run_detach (run);
+    pxi_worker_attach (core, run, NULL);
     run->stopped = true;
+    run->orphan.since_ns = 0;
     core->slots_pending |= run->id == run->job->runs.root; /* for its permit */
     if (PXI_MUTANT (STOP_NOT_TOLD))
         return;
     ACT (core, PXI_DO_STOP, .run = run->id, .job = run->job->id);
+}
+
+void pxi_worker_let_go (pxi_core *core, pxi_run *run, bool is_lost)
+{
+    if (run->stopped || !pxi_orphans_outlives (core, run, is_lost))
+        pxi_worker_stop (core, run);
 }
 
 /* A root whose subtasks cannot run here needs at least one other peer. */
@@ -227,7 +248,7 @@ pxi_run *pxi_worker_root (pxi_core *core, pxi_job *job, const pxi_attempt *spec)
         job->bystanders->n_wanted = job->unfit_here;
     core->seek_pending |= job->bystanders->n_wanted > 0;
     job->runs.root = core->next_id; /* the run's, so that its action says root */
-    pxi_run *root = run_if_room (core, job, NULL, spec, NULL);
+    pxi_run *root = run_if_room (core, job, NULL, spec, (terms){0});
     PXI_ASSERT (!root || root->id == job->runs.root);
     core->close_pending |= !root;
     job->runs.root = root ? root->id : 0;
@@ -252,100 +273,7 @@ void pxi_worker_submit (pxi_core *core, const pxi_event *event)
          .err = core->draining ? PX_ESTATE : PX_EFULL);
 }
 
-/* ---- results that may be sent again --------------------------------------------------------- */
-
-/* Return the hash of a sent result. The parts are nested, or equal numbers of peer and subtask would cancel each other
- * out. */
-static uint64_t sent_hash (uint64_t peer, uint64_t incarnation, pxi_key key)
-{
-    uint64_t sender = pxi_mix64 (peer ^ pxi_mix64 (incarnation));
-    return pxi_mix64 (key.subtask ^ pxi_mix64 (key.attempt ^ pxi_mix64 (sender)));
-}
-
-static void sent_drop (pxi_core *core, pxi_sent_result *sent)
-{
-    uint64_t hash = sent_hash (sent->peer, sent->peer_incarnation, sent->returned.key);
-    if (pxi_map_pointer (&core->sent_by_key, hash) == sent)
-        pxi_map_remove (&core->sent_by_key, hash, NULL);
-    pxi_list_remove (&sent->in_core);
-    core->n_sent--;
-    pxi_core_forget (core, sent->returned.blob);
-    pxi_core_release (core, sent, sizeof *sent);
-}
-
-static void sent_renew (pxi_core *core, pxi_sent_result *sent)
-{
-    sent->until_ns = core->now_ns + SENT_FOR_NS (core);
-    pxi_list_remove (&sent->in_core);
-    pxi_list_add_last (&core->sent, &sent->in_core);
-}
-
-/* A result outlasts a pause of the network or of either peer by one more period, in which the master asks for it. */
-static void sent_lapse (pxi_core *core, void *owner)
-{
-    for (pxi_sent_result *sent; (sent = PXI_LIST_FIRST (pxi_sent_result, in_core, &core->sent));) {
-        if (sent->until_ns > core->now_ns) {
-            pxi_timer_set (core, &core->sent_timer, sent_lapse, core, sent->until_ns);
-            return;
-        }
-        const bool was_missed = sent->was_missed || sent->until_ns <= core->resumed_ns;
-        const pxi_peer *master = pxi_view_find (core, sent->peer);
-        /* A master that has spoken since, and has not asked, has the result. It is only idle. */
-        sent->was_missed = pxi_patience_misses (core, master) &&
-                           master->heard_ns < sent->sent_ns + SENT_FOR_NS (core);
-        if (was_missed || sent->was_missed)
-            sent_renew (core, sent);
-        else
-            sent_drop (core, sent);
-    }
-}
-
-static void sent_keep (pxi_core *core, const pxi_peer *master, const pxi_returned *returned)
-{
-    pxi_sent_result *sent =
-        core->n_sent < PXI_SENT_MAX ? pxi_core_alloc (core, sizeof *sent) : NULL;
-    bool bare = returned->size_bytes > PXI_SENT_SIZE_MAX && !pxi_patience_misses (core, master);
-    if (!sent || bare)
-        pxi_core_forget (core, returned->blob);
-    if (!sent)
-        return;
-    *sent = (pxi_sent_result){.peer = master->record.id,
-                              .peer_incarnation = master->record.incarnation,
-                              .returned = *returned,
-                              .sent_ns = core->now_ns,
-                              .until_ns = core->now_ns + SENT_FOR_NS (core),
-                              .bare = bare};
-    if (bare)
-        sent->returned.blob = 0;
-    /* Out of memory: it is not found again, as if it had not been kept. */
-    pxi_map_put_pointer (&core->sent_by_key,
-                         sent_hash (sent->peer, sent->peer_incarnation, returned->key), sent);
-    pxi_list_add_last (&core->sent, &sent->in_core);
-    core->n_sent++;
-    if (!pxi_timer_is_set (&core->sent_timer))
-        pxi_timer_set (core, &core->sent_timer, sent_lapse, core, sent->until_ns);
-}
-
-/* Send results. Without memory they are lost, and the master will ask. */
-static void send_results (pxi_core *core, const pxi_peer *master, const pxi_returned *results,
-                          uint32_t n_results, uint32_t n_slots)
-{
-    pxi_returned *copy = pxi_core_scratch (core, n_results * sizeof *copy);
-    if (!copy)
-        return;
-    memcpy (copy, results, n_results * sizeof *copy);
-    SEND (core, master, PXI_RESULT,
-          .result = {.results = copy, .n_results = n_results, .n_free_slots = n_slots});
-}
-
-static pxi_sent_result *sent_find (pxi_core *core, const pxi_peer *master, pxi_key key)
-{
-    uint64_t hash = sent_hash (master->record.id, master->record.incarnation, key);
-    pxi_sent_result *sent = pxi_map_pointer (&core->sent_by_key, hash);
-    bool same = sent && pxi_same_key (sent->returned.key, key) && sent->peer == master->record.id &&
-                sent->peer_incarnation == master->record.incarnation;
-    return same ? sent : NULL;
-}
+/* ---- a run ends ----------------------------------------------------------------------------- */
 
 /* No peer sends the shared input that the run needs. Its master may try elsewhere. */
 void pxi_worker_lose (pxi_core *core, pxi_run *run)
@@ -354,76 +282,20 @@ void pxi_worker_lose (pxi_core *core, pxi_run *run)
          pxi_core_name (run->master));
     const pxi_returned lost = {.key = run->spec.key,
                                .result = run->spec.once ? PXI_RESULT_RETURNED : PXI_RESULT_LOST};
-    send_results (core, run->master, &lost, 1, 0);
+    pxi_sent_send (core, run->master, &lost, 1, 0);
     run_drop (core, run);
 }
 
-/* A large result may need longer for its way than it is kept for. */
-static bool is_on_its_way (pxi_core *core, pxi_sent_result *sent)
-{
-    if (!core->sending_ns || sent->sent_ns < core->sending_ns ||
-        PXI_MUTANT (LARGE_RESULT_FORGOTTEN))
-        return false;
-    sent_renew (core, sent);
-    return true;
-}
-
-/* The master lists an attempt that ended here: its result was lost, or is on its way. */
-bool pxi_worker_resend (pxi_core *core, pxi_peer *master, pxi_key key)
-{
-    pxi_sent_result *sent = sent_find (core, master, key);
-    if (!sent)
-        return false;
-    /* first: its own bytes can make a round trip longer than the result is kept */
-    if (is_on_its_way (core, sent) || core->now_ns - sent->sent_ns <= pxi_view_trip_ns (master))
-        return true;
-    if (sent->bare)
-        return false;
-    SAY (core, "%s still waits for s%llu.%u -> result sent again", pxi_core_name (master),
-         SAY_KEY (key));
-    sent->sent_ns = core->now_ns;
-    send_results (core, master, &sent->returned, 1, 0);
-    return true;
-}
-
-/* ---- a run ends ----------------------------------------------------------------------------- */
-
-/* Send the gathered results to their master. It cannot have restarted meanwhile, since they are sent before any message
- * is handled. */
-void pxi_worker_flush (pxi_core *core)
-{
-    pxi_peer *master = core->returning_to;
-    uint32_t n = core->n_returning;
-    if (!n)
-        return;
-    core->n_returning = 0;
-    core->returning_to = NULL;
-    send_results (core, master, core->returning, n, core->returning_slots);
-    for (uint32_t i = 0; i < n; i++)
-        sent_keep (core, master, &core->returning[i]);
-    pxi_view_unpin (core, master);
-}
-
-/* Gather results that follow each other quickly in one message. The driver says when no further one is at hand. */
-static void gather (pxi_core *core, pxi_peer *master, const pxi_returned *returned)
-{
-    if (core->returning_to != master)
-        pxi_worker_flush (core);
-    if (!core->n_returning) {
-        core->returning_to = master;
-        master->pins++;
-    }
-    core->returning[core->n_returning++] = *returned;
-}
-
 /* A chunk that its device did not do has not been started, as far as anybody else is concerned. */
-static pxi_returned returned_of (const pxi_run *run, const pxi_event *event)
+static pxi_returned returned_of (const pxi_core *core, const pxi_run *run, const pxi_event *event)
 {
+    const uint64_t spent_ns = pxi_subtree_spent_ns (core, run, event->run_ns);
     bool undone = run->spec.device && event->device_failed;
     return (pxi_returned){.key = run->spec.key,
                           .result = undone ? PXI_RESULT_RETURNED : event->result,
                           .size_bytes = event->size_bytes,
                           .run_ns = event->run_ns,
+                          .beyond_ns = (int64_t)(spent_ns - event->run_ns),
                           .blob = event->blob,
                           .device = run->spec.device,
                           .first = event->first,
@@ -434,7 +306,7 @@ static void finished_for_master (pxi_core *core, pxi_run *run, const pxi_event *
 {
     SAY (core, "s%llu.%u ended -> result to %s", SAY_KEY (run->spec.key),
          pxi_core_name (run->master));
-    pxi_returned returned = returned_of (run, event);
+    pxi_returned returned = returned_of (core, run, event);
     uint32_t size_max = run->master->record.result_max;
     if (event->stayed.sum)
         pxi_hold_result (core, run, event, &returned);
@@ -444,12 +316,12 @@ static void finished_for_master (pxi_core *core, pxi_run *run, const pxi_event *
         returned = (pxi_returned){.key = run->spec.key,
                                   .result = pxi_once_unless (&run->spec, PXI_RESULT_CANNOT)};
     }
-    gather (core, run->master, &returned);
+    pxi_sent_gather (core, run->master, &returned);
     if (!run->spec.resources.cpus && !pxi_attempt_is_step (&run->spec))
         pxi_slots_anticipate (core, run->master, run->job);
     core->returning_slots = pxi_slots_free_soon (core, run->job);
     if (core->n_returning == PXI_RESULTS_MAX || returned.size_bytes > PXI_INLINE_SIZE_MAX)
-        pxi_worker_flush (core);
+        pxi_sent_flush (core);
 }
 
 /* Run a root again that has crashed its executor, as often as any subtask. If a subtask took the executor with it, the
@@ -466,7 +338,8 @@ static bool root_again (pxi_core *core, pxi_run *root, const pxi_event *event)
     uint64_t before = job->runs.root;
     job->runs.root = core->next_id;
     root->spec.key.attempt++;
-    pxi_run *again = run_new (core, job, NULL, &root->spec, NULL); /* in the place of this one */
+    pxi_run *again =
+        run_new (core, job, NULL, &root->spec, (terms){0}); /* in the place of this one */
     if (!again) {
         job->runs.root = before;
         return false;
@@ -474,6 +347,7 @@ static bool root_again (pxi_core *core, pxi_run *root, const pxi_event *event)
     SAY (core, "root crashed -> run again");
     root->owns_input = false;
     again->crashes = crashes;
+    again->tree.ended_ns = pxi_subtree_spent_ns (core, root, event->run_ns);
     core->stats.attempts_crashed += event->result == PXI_RESULT_CRASHED;
     core->stats.attempts_redone++;
     return true;
@@ -518,12 +392,15 @@ void pxi_worker_finished (pxi_core *core, const pxi_event *event)
     if (!run) {
         pxi_core_forget (core, event->blob);
         pxi_core_forget (core, event->copy);
+        pxi_core_forget (core, event->spare);
         pxi_core_forget (core, event->outcome);
         pxi_core_forget (core, event->stayed.blob);
         pxi_core_forget (core, event->whole);
         return;
     }
     pxi_job *job = run->job;
+    if (event->spare || run->orphan.is_adopted)
+        pxi_orphans_finished (core, run, event);
     pxi_attempt_state *redo = run->redo;
     if (event->digest) {
         run->spec.digest = event->digest;
@@ -537,13 +414,13 @@ void pxi_worker_finished (pxi_core *core, const pxi_event *event)
     if (run->id == job->runs.root) {
         finished_root (core, run, event);
     } else if (run->stopped) {
-        const pxi_returned late = returned_of (run, event);
+        const pxi_returned late = returned_of (core, run, event);
         core->stats.extra_ns += event->run_ns;
         if (run->ours)
             pxi_verify_late (core, NULL, &late);
         pxi_core_forget (core, event->blob);
     } else if (redo) {
-        const pxi_returned returned = returned_of (run, event);
+        const pxi_returned returned = returned_of (core, run, event);
         pxi_branch_result (core, redo, &returned);
     } else if (run->master) {
         if (event->result == PXI_RESULT_OK)
@@ -553,7 +430,7 @@ void pxi_worker_finished (pxi_core *core, const pxi_event *event)
         pxi_core_forget (core, event->blob);
     }
     if (event->stayed.sum && !run->master) {
-        const pxi_returned returned = returned_of (run, event);
+        const pxi_returned returned = returned_of (core, run, event);
         pxi_recipe_drop_unused (core, NULL, &returned);
         pxi_core_forget (core, event->whole);
     }
@@ -573,6 +450,8 @@ void pxi_worker_progress (pxi_core *core, const pxi_event *event)
     if (!run)
         return;
     run->progress = event->progress;
+    run->tree.own_ns = event->run_ns;
+    run->tree.moved_ns = core->now_ns;
     /* If the run has subtasks, then so will its like elsewhere. */
     if (run->master && event->progress)
         run->job->nests = run->job->heard_of = true;
@@ -651,10 +530,10 @@ static void return_stale (pxi_core *core, void *unused)
 }
 
 static pxi_run *start (pxi_core *core, pxi_peer *master, const pxi_attempt *spec, const char *need,
-                       const pxi_lease *lease)
+                       terms with)
 {
     pxi_job *job = pxi_job_open (core, spec, need);
-    pxi_run *run = job ? run_if_room (core, job, master, spec, lease) : NULL;
+    pxi_run *run = job ? run_if_room (core, job, master, spec, with) : NULL;
     core->close_pending |= job && !job->runs.n; /* no room: nobody may come to use it */
     return run;
 }
@@ -663,7 +542,7 @@ static bool start_carried (pxi_core *core, pxi_peer *master, const pxi_probe_mes
                            uint32_t at)
 {
     const pxi_attempt *spec = &probe->attempts[at];
-    pxi_run *run = start (core, master, spec, probe->need, NULL);
+    pxi_run *run = start (core, master, spec, probe->need, (terms){.orphans = probe->orphans});
     if (!run)
         return false;
     run->is_stock = probe->early && probe->each_ns <= 2 * PXI_STOCK_NS && !spec->once &&
@@ -696,13 +575,13 @@ static void hand_back (pxi_core *core, const pxi_peer *master, const pxi_attempt
 {
     SAY (core, "s%llu.%u cannot start -> handed back to %s", SAY_KEY (spec->key),
          pxi_core_name (master));
-    send_results (core, master, &(pxi_returned){.key = spec->key, .result = result}, 1, 0);
+    pxi_sent_send (core, master, &(pxi_returned){.key = spec->key, .result = result}, 1, 0);
     pxi_core_forget (core, spec->blob);
 }
 
-static bool has_come (pxi_core *core, const pxi_peer *from, pxi_key key)
+bool pxi_worker_has_come (pxi_core *core, const pxi_peer *from, pxi_key key)
 {
-    return in_hand (from, key) || sent_find (core, from, key);
+    return in_hand (from, key) || pxi_sent_has (core, from, key);
 }
 
 /* Start the first subtask of a probe. The others wait for its slot; those without room go back. A subtask that is here
@@ -713,7 +592,7 @@ static bool start_all (pxi_core *core, pxi_peer *from, const pxi_probe_message *
         return false;
     for (uint32_t i = 1; i < probe->n_attempts && !PXI_MUTANT (BATCH_BY_ITS_FIRST); i++) {
         const pxi_attempt *spec = &probe->attempts[i];
-        if (has_come (core, from, spec->key))
+        if (pxi_worker_has_come (core, from, spec->key))
             pxi_core_forget (core, spec->blob);
         else if (!start_carried (core, from, probe, i))
             hand_back (core, from, spec, PXI_RESULT_RETURNED);
@@ -727,7 +606,7 @@ void pxi_worker_probe (pxi_core *core, pxi_peer *from, const pxi_probe_message *
     from->missing_module = 0;
     from->needs_more = false;
     if (message->n_attempts && !PXI_MUTANT (PROBE_TWICE) &&
-        has_come (core, from, message->attempts[0].key)) {
+        pxi_worker_has_come (core, from, message->attempts[0].key)) {
         drop_payloads (core, message);
         return;
     }
@@ -821,7 +700,7 @@ void pxi_worker_dispatch (pxi_core *core, pxi_peer *from, const pxi_dispatch_mes
     pxi_handshake_receipt (core, from, message);
     for (uint32_t i = 0; i < message->n_attempts; i++) {
         const pxi_attempt *spec = &message->attempts[i];
-        if (!PXI_MUTANT (DISPATCH_TWICE) && has_come (core, from, spec->key))
+        if (!PXI_MUTANT (DISPATCH_TWICE) && pxi_worker_has_come (core, from, spec->key))
             pxi_core_forget (core, spec->blob); /* the dispatch came twice */
         else if (!serves (core, spec->job))
             hand_back (core, from, spec, PXI_RESULT_RETURNED);
@@ -832,7 +711,7 @@ void pxi_worker_dispatch (pxi_core *core, pxi_peer *from, const pxi_dispatch_mes
         else if (spec->shared.size_bytes > core->config.shared_size_max)
             hand_back (core, from, spec, PXI_RESULT_CANNOT);
         else if ((i >= n_most && !PXI_MUTANT (LEASE_LAPSED)) || spec->device != device ||
-                 !start (core, from, spec, message->need, sized))
+                 !start (core, from, spec, message->need, (terms){sized, message->orphans}))
             hand_back (core, from, spec, PXI_RESULT_RETURNED);
     }
     if (sized) {
@@ -873,15 +752,16 @@ void pxi_worker_cancel (pxi_core *core, pxi_peer *from, const pxi_cancel_message
                 continue;
             SAY (core, "%s cancels s%llu.%u -> stopped", pxi_core_name (from),
                  SAY_KEY (run->spec.key));
-            pxi_worker_stop (core, run);
+            pxi_worker_let_go (core, run, message->is_lost);
         }
+        pxi_orphans_cancelled (core, from, message->keys[k]);
     }
 }
 
 void pxi_worker_abandon (pxi_core *core, pxi_peer *master)
 {
     for (pxi_list *link; !PXI_MUTANT (NEVER_ABANDONS) && (link = pxi_list_first (&master->runs));)
-        pxi_worker_stop (core, PXI_LIST_ENTRY (link, pxi_run, at_master));
+        pxi_worker_let_go (core, PXI_LIST_ENTRY (link, pxi_run, at_master), true);
 }
 
 void pxi_worker_forget_peer (pxi_core *core, pxi_peer *peer)
@@ -908,7 +788,8 @@ void pxi_worker_hand_back (pxi_core *core)
         if (!run->waits)
             returned.result = pxi_once_unless (&run->spec, PXI_RESULT_RETURNED);
         if (run->master)
-            send_results (core, run->master, &returned, 1, 0);
+            pxi_sent_send (core, run->master, &returned, 1, 0);
+        run->tree.is_lost = run->tree.family != 0;
         pxi_worker_stop (core, run);
     }
 }
@@ -916,6 +797,8 @@ void pxi_worker_hand_back (pxi_core *core)
 void pxi_worker_vacate (pxi_core *core)
 {
     PXI_LIST_EACH_OF_SAFE (pxi_run, run, in_core, &core->all_runs) {
+        if (run->orphan.since_ns)
+            pxi_worker_stop (core, run);
         if (!run->master)
             continue;
         if (run->spec.once && !run->waits) {
@@ -926,7 +809,8 @@ void pxi_worker_vacate (pxi_core *core)
              pxi_core_name (run->master));
         const pxi_returned returned = {
             .key = run->spec.key, .result = run->waits ? PXI_RESULT_RETURNED : PXI_RESULT_LOST};
-        send_results (core, run->master, &returned, 1, 0);
+        pxi_sent_send (core, run->master, &returned, 1, 0);
+        run->tree.is_lost = true;
         pxi_worker_stop (core, run);
     }
 }

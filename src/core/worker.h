@@ -4,22 +4,6 @@
 
 #include "core/state.h"
 
-/* A result that was sent, and is kept for a while in case it was lost. Of a large one only the fact is kept, so that
- * its master hears that it is on its way: without a blob it is computed again. */
-typedef struct pxi_sent_result {
-    pxi_list in_core;
-    uint64_t peer, peer_incarnation;
-    pxi_returned returned;
-    uint64_t sent_ns, until_ns;
-    bool bare;       /* its bytes are not kept */
-    bool was_missed; /* its master was silent when it last lapsed */
-} pxi_sent_result;
-
-enum {
-    PXI_SENT_MAX = 4096,       /* results kept for sending again */
-    PXI_SENT_SIZE_MAX = 65536, /* bytes of such a result: a larger one is computed again if lost */
-};
-
 struct pxi_lease;
 
 /* Run a subtask of ours here, in the resources of this lease. NULL = no room. */
@@ -32,6 +16,10 @@ void pxi_worker_submit (pxi_core *core, const pxi_event *event);
 void pxi_worker_finished (pxi_core *core, const pxi_event *event);
 void pxi_worker_progress (pxi_core *core, const pxi_event *event);
 void pxi_worker_stop (pxi_core *core, pxi_run *run);
+/* Stop a run that its master no longer wants, or whose master is lost, unless another master may want it. */
+void pxi_worker_let_go (pxi_core *core, pxi_run *run, bool is_lost);
+/* Make the run one of this master; NULL = of none. */
+void pxi_worker_attach (pxi_core *core, pxi_run *run, pxi_peer *master);
 void pxi_worker_begin (pxi_core *core, pxi_run *run); /* its shared input is here */
 void pxi_worker_lose (pxi_core *core, pxi_run *run);  /* its shared input does not come */
 void pxi_worker_probe (pxi_core *core, pxi_peer *from, const pxi_probe_message *message);
@@ -41,14 +29,13 @@ void pxi_worker_cancel (pxi_core *core, pxi_peer *from, const pxi_cancel_message
 void pxi_worker_cancel_job (pxi_core *core, const pxi_event *event);
 /* Offer idle slots soon, and at least `tries` times before new evidence of work is needed. */
 void pxi_worker_volunteer_soon (pxi_core *core, uint32_t tries);
-void pxi_worker_abandon (pxi_core *core, pxi_peer *master); /* stop all its runs here */
+void pxi_worker_abandon (pxi_core *core, pxi_peer *master); /* all its runs, as if it were lost */
 void pxi_worker_forget_peer (pxi_core *core, pxi_peer *peer);
 void pxi_worker_hand_back (pxi_core *core);
 /* Hand back the runs that can run again elsewhere. */
 void pxi_worker_vacate (pxi_core *core);
-/* Send the results that were gathered. */
-void pxi_worker_flush (pxi_core *core);
-bool pxi_worker_resend (pxi_core *core, pxi_peer *master, pxi_key key);
+/* Return whether this attempt runs here, or has ended lately. */
+bool pxi_worker_has_come (pxi_core *core, const pxi_peer *master, pxi_key key);
 bool pxi_worker_can (const pxi_core *core, uint64_t module);
 void pxi_worker_busy (pxi_core *core, const pxi_peer *to, const pxi_probe_message *probe,
                       bool reserved, uint64_t retry_ns);

@@ -28,6 +28,7 @@
 #include "exec/fiber.h"
 #include "exec/lanes.h"
 #include "exec/order.h"
+#include "exec/orphans.h"
 #include "exec/pool.h"
 #include "exec/prepare.h"
 #include "exec/proxy.h"
@@ -421,6 +422,8 @@ static bool hand_over (pxi_pool *pool, pxi_item *item, pxi_note_taken *batch, bo
     taken->declared = pxi_task_declared (pool, item);
     taken->limit_ns = pxi_task_limit_ns (pool, item);
     taken->attempt.once = branch->once;
+    taken->attempt.name = pxi_orphan_name (pool, item, input);
+    atomic_store (&pxi_item_run (item)->has_sent, true);
     taken->attempt.size_bytes =
         (uint32_t)(item->packed ? pxi_bytes_size (input) : item->input_size);
     taken->attempt.blob = batch->n;
@@ -468,11 +471,48 @@ px_err pxi_away_hand (pxi_pool *pool, pxi_item *item)
     return PX_OK;
 }
 
+bool pxi_away_adopt (pxi_pool *pool, pxi_item *item)
+{
+    pxi_notice notice = {.kind = PXI_NOTE_TAKEN};
+    bool is_unprepared = false;
+    if (pxi_away_must_stay (pool, item) || !make_room (&notice.taken, 1) ||
+        !hand_over (pool, item, &notice.taken, &is_unprepared)) {
+        pxi_notice_release (&notice);
+        return false;
+    }
+    notice.taken.items->adopts = true;
+    pxi_pool_notify (pool, &notice);
+    return true;
+}
+
+/* If the last subtask of a batch has an orphan, it leaves in a notice of its own: it needs no slot. */
+static void divert_adopter (pxi_pool *pool, pxi_pool_run *run, pxi_note_taken *batch)
+{
+    pxi_notice notice = {.kind = PXI_NOTE_TAKEN};
+    const uint32_t last = batch->n - 1;
+    if (!pxi_orphan_take (run, &batch->items[last].attempt.name) || !make_room (&notice.taken, 1)) {
+        pxi_notice_release (&notice);
+        return;
+    }
+    notice.taken.n = 1;
+    notice.taken.items[0] = batch->items[last];
+    notice.taken.items->attempt.blob = 0;
+    notice.taken.items->adopts = true;
+    notice.taken.inputs[0] = batch->inputs[last];
+    notice.taken.shared[0] = batch->shared[last];
+    batch->inputs[last] = batch->shared[last] = NULL;
+    batch->n = last;
+    pxi_pool_notify (pool, &notice);
+}
+
 static void hand_over_or_keep (pxi_pool *pool, pxi_item *item, pxi_note_taken *batch)
 {
     bool is_unprepared = false;
-    if (may_leave (pool, item) && hand_over (pool, item, batch, &is_unprepared))
+    if (may_leave (pool, item) && hand_over (pool, item, batch, &is_unprepared)) {
+        if (pxi_item_run (item)->orphans)
+            divert_adopter (pool, pxi_item_run (item), batch);
         return;
+    }
     if (!is_unprepared || !pxi_prepare_later (pool, item))
         pxi_elsewhere_aside (pool, item);
 }
@@ -762,7 +802,6 @@ static pxi_item *set_outcome (pxi_pool *pool, pxi_item *item, pxi_cmd_complete *
     if (chain.bound)
         pxi_purity_hear_bound (pool);
     run->scheduling_ns += chain.scheduling_ns;
-    run->duplicate_ns += chain.duplicate_ns;
     merge_points (run, chain.points, chain.n_points);
     merge_requests (run, chain.requests, chain.n_requests);
     pxi_run_answered (pool, item, command->answer);

@@ -42,6 +42,8 @@ pxi_item *pxi_away_withdraw_locked (pxi_pool *pool, pxi_open_branch *branch, pxi
 pxi_item *pxi_away_withdraw_unwanted (pxi_pool *pool, pxi_pool_run *run);
 /* Hand over a subtask with data or resources. PX_ECANCELLED, PX_ENOMEM; PX_EINVAL = a call cannot be packed. */
 px_err pxi_away_hand (pxi_pool *pool, pxi_item *item);
+/* Hand over a subtask that is to adopt an orphan. False = it cannot leave. */
+bool pxi_away_adopt (pxi_pool *pool, pxi_item *item);
 void pxi_away_cap (pxi_pool *pool, const pxi_cmd_cap *command);
 /* Treat a subtask that is in no deque as if it had left, until it is given back or returned. False = out of memory. */
 bool pxi_away_wait (pxi_pool *pool, pxi_item *item);

@@ -16,6 +16,7 @@
 #include "exec/fiber.h"
 #include "exec/lanes.h"
 #include "exec/order.h"
+#include "exec/orphans.h"
 #include "exec/pool.h"
 #include "exec/range.h"
 #include "exec/resources.h"
@@ -205,8 +206,7 @@ px_err pxi_branch_open (px_task *task, const char *point, const px_branch_option
         pxi_bytes_release (shared);
         return PX_ENOMEM;
     }
-    if (task->item->owner)
-        pxi_run_tell_nests (pool, task->item);
+    pxi_run_tell_nests (pool, task->item);
     open->task = task;
     open->shared = shared;
     open->broadcasts = shared && how != PXI_SHARE_SMALL;
@@ -629,6 +629,8 @@ static px_err push (pxi_open_branch *branch, const void *input, size_t input_siz
     }
     bool waits = has_room && __builtin_expect (branch->reuses || branch->keeps, 0) &&
                  asks (fiber->pool, branch, item);
+    if (__builtin_expect (fiber->run->orphans != NULL, 0) && has_room && !waits)
+        waits = pxi_orphans_added (item);
     pxi_row_publish (fiber); /* thieves take the oldest subtask first, also if it was spawned */
     if (!waits && (!has_room || !pxi_deque_push (&thread->deque, item))) {
         free_unused (fiber, item);

@@ -179,6 +179,17 @@ bool pxi_call_pack (pxi_pool *pool, pxi_item *item, pxi_open_branch *branch, boo
     return keep_packed (pool, item, branch, &to, why);
 }
 
+pxi_bytes *pxi_call_preview (const pxi_pool *pool, const pxi_item *item)
+{
+    packing to = {.base = {PX_BROADCAST_KNOWN, reserve}, .pool = pool};
+    const px_call_def *def = pxi_call_of (pool, pxi_item_typed (item));
+    const char *why = def->pack ? pack_call (pool, item, &to.base) : pack_arrays (item, &to.base);
+    pxi_bytes_release (to.bytes[1]);
+    if (why)
+        pxi_bytes_release (to.bytes[0]);
+    return why ? NULL : to.bytes[0];
+}
+
 void pxi_call_pack_large (pxi_pool *pool, pxi_item *item)
 {
     packing to = {.base = {0, reserve}, .pool = pool, .may_take_long = true};

@@ -33,6 +33,10 @@ void pxi_local_root_offer (const pxi_module *module, pxi_local_root *root);
 /* Keep the root from starting, or wait until it has returned. */
 void pxi_local_root_withdraw (const pxi_module *module, pxi_local_root *root);
 
+/* Return the input with which a call would leave, without its broadcast data; NULL = it cannot be packed. No other
+ * thread may start the call meanwhile. */
+pxi_bytes *pxi_call_preview (const pxi_pool *pool, const pxi_item *item);
+
 /* ---- call_loop.c ---- */
 /* Make a new branch one for calls of this task, which has that index in the module. */
 void pxi_call_dedicate (pxi_open_branch *branch, const px_typed_task *typed, uint32_t index);

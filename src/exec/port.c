@@ -29,6 +29,7 @@ void pxi_command_release (pxi_command *command)
     if (command->kind == PXI_CMD_RUN) {
         release (&command->run.input);
         release (&command->run.shared);
+        release (&command->run.orphans);
     } else if (command->kind == PXI_CMD_GIVE_BACK) {
         release (&command->give_back.why);
     } else if (command->kind == PXI_CMD_RANGE) {

@@ -94,6 +94,7 @@ typedef struct pxi_cmd_run {
     pxi_bytes *shared;  /* NULL = its branch has none */
     uint64_t shared_id; /* names the shared bytes while they are known, so that they pass once */
     pxi_trail trail;    /* as in its attempt */
+    pxi_bytes *orphans; /* the keys of pxi_action.orphans; NULL = none */
     pxi_grant granted;
 } pxi_cmd_run;
 
@@ -242,8 +243,9 @@ typedef struct pxi_note_surplus {
 
 /* If fewer came than were asked for, this counts as SURPLUS 0 told, except for a device. */
 typedef struct pxi_note_taken {
-    uint64_t token;     /* 0 = nobody has asked: one subtask that has data or resources */
-    uint32_t n;         /* subtasks handed over; may be 0 */
+    uint64_t
+        token;  /* 0 = nobody has asked: one subtask that has data or resources, or that adopts */
+    uint32_t n; /* subtasks handed over; may be 0 */
     uint32_t n_waiting; /* about how many still wait; after too few, only for other peers */
     pxi_taken *items;   /* job and module of each attempt are filled by the receiver */
     pxi_bytes **inputs; /* items[i].attempt.blob is the place of its input here */
@@ -274,6 +276,7 @@ typedef struct pxi_note_progress {
     uint64_t run;
     uint64_t n_done, n_known; /* subtasks below it */
     uint64_t n_here;          /* of n_done, those that ran in this executor */
+    uint64_t run_ns;          /* its slot time so far */
 } pxi_note_progress;
 
 typedef struct pxi_note_duration {

@@ -160,6 +160,27 @@ void pxi_row_publish_now (pxi_fiber *fiber, bool hides)
     pthread_mutex_unlock (&fiber->pool->lock);
 }
 
+pxi_item *pxi_row_take_if (pxi_fiber *fiber, bool all,
+                           bool (*wants) (pxi_fiber *, const pxi_item *))
+{
+    pxi_item *taken = NULL;
+    pthread_mutex_lock (&fiber->thread->row_lock);
+    for (pxi_place *place = fiber->newest; place != fiber->published; place = place->before) {
+        if (waiting_in (place) && !place->is_stolen && wants (fiber, &place->item)) {
+            place->is_stolen = true;
+            place->item.owner = waiting_in (place);
+            place->item.next = taken;
+            taken = &place->item;
+        }
+        if (!all)
+            break;
+    }
+    pthread_mutex_unlock (&fiber->thread->row_lock);
+    if (taken)
+        pxi_row_publish (fiber); /* so that their parents do not take them back */
+    return taken;
+}
+
 /* Either this reads a new note, or the thread that sets the note clears `room` afterwards. */
 void pxi_row_arm (pxi_fiber *fiber)
 {

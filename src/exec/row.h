@@ -20,6 +20,10 @@ pxi_item *pxi_thread_steal (pxi_thread *victim, bool force, bool *lost);
 void pxi_row_spawned (pxi_fiber *fiber);
 /* Let spawns and syncs bypass the library, unless the thread has a note or thieves cannot see the row. */
 void pxi_row_arm (pxi_fiber *fiber);
+/* Take the private subtasks that `wants`, as a thief does, and return their list. Without `all`, ask only about the
+ * newest one. `wants` is called with row_lock. */
+pxi_item *pxi_row_take_if (pxi_fiber *fiber, bool all,
+                           bool (*wants) (pxi_fiber *, const pxi_item *));
 void pxi_row_publish_now (pxi_fiber *fiber, bool hides);
 
 /* Move the private subtasks to the thread's deque. */

@@ -20,6 +20,7 @@
 #include "exec/data.h"
 #include "exec/fiber.h"
 #include "exec/lanes.h"
+#include "exec/orphans.h"
 #include "exec/pool.h"
 #include "exec/purity/purity.h"
 #include "exec/range.h"
@@ -44,7 +45,7 @@ enum {
 static bool has_subtasks (const pxi_pool_run *run)
 {
     return atomic_load (&run->n_known) > 1 || atomic_load (&run->n_done) > 1 ||
-           atomic_load (&run->n_remote);
+           atomic_load (&run->n_remote) || atomic_load (&run->has_sent);
 }
 
 void pxi_run_tell_progress (pxi_pool *pool, pxi_pool_run *run, uint64_t now_ns)
@@ -55,7 +56,8 @@ void pxi_run_tell_progress (pxi_pool *pool, pxi_pool_run *run, uint64_t now_ns)
         return;
     uint64_t n_here = atomic_load (&run->n_done), n_done = n_here + atomic_load (&run->n_remote);
     pxi_notice notice =
-        PXI_NOTICE (PROGRESS, progress, run->id, n_done, atomic_load (&run->n_known), n_here);
+        PXI_NOTICE (PROGRESS, progress, run->id, n_done, atomic_load (&run->n_known), n_here,
+                    atomic_load (&run->slot_ns));
     pthread_mutex_lock (&pool->lock);
     pxi_pool_notify (pool, &notice);
     pthread_mutex_unlock (&pool->lock);
@@ -125,6 +127,8 @@ void pxi_run_tell_duration (pxi_pool *pool, const pxi_item *item, uint64_t began
 
 void pxi_run_tell_nests (pxi_pool *pool, const pxi_item *item)
 {
+    if (!item->owner && !item->run->trail.n_hops)
+        return; /* the root of a C++ job has the name of the calls below it */
     uint32_t task = pxi_pool_task_of (pool, item);
     _Atomic bool *told = &pool->nests[task];
     if (atomic_load_explicit (told, memory_order_relaxed) || atomic_exchange (told, true))
@@ -156,6 +160,7 @@ static void run_free (pxi_pool_run *run)
         close (run->result_fd);
     pxi_keeper_free (run->keeper);
     pxi_talk_free (run->talk);
+    free (run->orphans);
     free (run->refusal);
     free (run->shares);
     free (run->points);
@@ -229,7 +234,6 @@ static pxi_bytes *encode_chain (pxi_pool *pool, pxi_pool_run *run, pxi_failures 
                        .requests = run->requests,
                        .n_requests = run->n_requests,
                        .scheduling_ns = run->scheduling_ns,
-                       .duplicate_ns = run->duplicate_ns,
                        .bound = bound};
     pxi_bytes *bytes = pxi_chain_encode (&chain);
     free (shares);
@@ -394,6 +398,7 @@ void pxi_run_begin (pxi_pool *pool, pxi_cmd_run *command)
     run->stays = command->stays;
     run->has_data = command->n_data > 0;
     run->keeper = command->keeps ? pxi_keeper_new (command->repeats) : NULL;
+    run->orphans = pxi_orphan_table_new (command->orphans);
     run->talk = talk;
     run->told_ns = pxi_clock_ns ();
     /* If the pool had no run, the agent may have forgotten that subtasks wait. Arm the alert, so that it is notified

@@ -10,6 +10,7 @@
 #include "exec/away.h"
 #include "exec/call.h"
 #include "exec/fiber.h"
+#include "exec/orphans.h"
 #include "exec/pool.h"
 #include "exec/resources.h"
 #include "exec/reuse.h"
@@ -44,11 +45,15 @@ px_err px_spawned_v1 (px_task *task)
     px_err err = check_size (task, place->item.typed->input_size);
     if (err == PX_OK && pxi_task_required (task))
         return pxi_resources_spawned (task);
-    if (err == PX_OK)
-        pxi_row_spawned (fiber);
-    else
+    if (err != PX_OK) {
         pxi_row_pop (fiber, place);
-    return err;
+        return err;
+    }
+    pxi_run_tell_nests (fiber->pool, task->item);
+    if (pxi_orphans_concern (fiber))
+        pxi_orphans_look (fiber, true);
+    pxi_row_spawned (fiber);
+    return PX_OK;
 }
 
 /* At the end of the row, or with a large input. */
@@ -171,11 +176,14 @@ px_err px_called_v1 (px_task *called, px_err code)
     if (has_trouble)
         pxi_task_end (called, code);
     fiber->task = item->owner;
-    if (pxi_thread_should_look (fiber->thread))
+    const bool looks = pxi_thread_should_look (fiber->thread);
+    if (looks)
         pxi_run_progress (fiber, item);
     if (has_trouble)
         return collect (item->owner, item, NULL);
     end_item (item->owner, item);
+    if (looks && pxi_orphans_concern (fiber))
+        pxi_orphans_look (fiber, false);
     return PX_OK;
 }
 

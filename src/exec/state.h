@@ -86,8 +86,9 @@ enum {
     ALERT_SURPLUS = 4,
     ALERT_OVER = 8,
     ALERT_CANCELLED = 16,
-    ALERT_LATE = 32,   /* of a thread only: it has not looked at the clock for long (overdue.c) */
-    ALERT_FROZEN = 64, /* of a thread only: thieves may take from its row (row.c) */
+    ALERT_LATE = 32,    /* of a thread only: it has not looked at the clock for long (overdue.c) */
+    ALERT_FROZEN = 64,  /* of a thread only: thieves may take from its row (row.c) */
+    ALERT_ADOPTS = 128, /* of a thread only: it looks up each spawn (orphans.c) */
     ALERTS_OF_PUSH = ALERT_WAKEABLE | ALERT_SURPLUS,
     ALERTS_OF_JOIN = ALERT_OVER | ALERT_CANCELLED | ALERT_LATE
 };
@@ -109,22 +110,25 @@ typedef struct pxi_order pxi_order;
 typedef struct pxi_pool_request pxi_pool_request;
 typedef struct pxi_keeper pxi_keeper;
 typedef struct pxi_kept_subtask pxi_kept_subtask;
+typedef struct pxi_orphan_table pxi_orphan_table;
 typedef struct pxi_talk pxi_talk;
 typedef struct pxi_file_ask pxi_file_ask;
 
 typedef struct pxi_pool_run {
     uint64_t id;
     uint32_t attempt;
-    bool once, is_asked;     /* as in pxi_cmd_run */
-    bool cannot;             /* its task has called px_task_cannot () */
-    bool is_discounted;      /* or px_task_discount () */
-    bool stays;              /* its result does */
-    _Atomic bool has_data;   /* it was given data, or has subtasks with data or resources */
-    _Atomic bool has_calls;  /* some of its calls are packed or memoized */
-    _Atomic bool has_looked; /* at the files of kernels, for its first subtask that may leave */
-    int result_fd;           /* file that is its result; 0 = none */
-    pxi_bytes *shared;       /* shared input of its branch, at its master; NULL = none */
-    pxi_trail trail;         /* for subtasks that leave */
+    bool once, is_asked;       /* as in pxi_cmd_run */
+    bool cannot;               /* its task has called px_task_cannot () */
+    bool is_discounted;        /* or px_task_discount () */
+    bool stays;                /* its result does */
+    _Atomic bool has_data;     /* it was given data, or has subtasks with data or resources */
+    _Atomic bool has_calls;    /* some of its calls are packed or memoized */
+    _Atomic bool has_looked;   /* at the files of kernels, for its first subtask that may leave */
+    int result_fd;             /* file that is its result; 0 = none */
+    pxi_bytes *shared;         /* shared input of its branch, at its master; NULL = none */
+    pxi_trail trail;           /* for subtasks that leave */
+    pxi_orphan_table *orphans; /* that its subtasks may adopt; NULL = none */
+    _Atomic bool has_sent;     /* some of its subtasks have left */
     pxi_list in_pool;
     pxi_list away; /* branches of which subtasks have left; under pool->lock */
     _Atomic bool stopped;
@@ -138,7 +142,7 @@ typedef struct pxi_pool_run {
     size_t n_points;
     px_job_request *requests; /* shared tasks, of other peers; under pool->lock */
     size_t n_requests;
-    uint64_t scheduling_ns, duplicate_ns; /* overhead at other peers; under pool->lock */
+    uint64_t scheduling_ns; /* overhead at other peers; under pool->lock */
     /* by task, of requests here; NULL = none; under pool->lock */
     uint64_t (*answers)[PX_ANSWERS_MAX];
     pxi_keeper *keeper;  /* names subtasks of the root; NULL = no other peer goes on with it */
@@ -403,8 +407,9 @@ struct pxi_thread {
     pxi_open_branch *branches;
     pxi_fiber *fiber; /* kept for the next subtask */
     uint64_t chance;
-    uint64_t refused_at; /* pool->range_events when the thread last got no chunk */
-    pxi_stay stay;       /* of the caller of pxi_pool_signal_overdue () */
+    uint64_t lookups_paid_ns; /* time until which its part for orphans.c is used up */
+    uint64_t refused_at;      /* pool->range_events when the thread last got no chunk */
+    pxi_stay stay;            /* of the caller of pxi_pool_signal_overdue () */
     /* time from which on it looks for a cycle again, at n_looks ancestors or more */
     uint64_t look_ns;
     uint32_t n_looks;

@@ -25,7 +25,7 @@
  *   bounded     timers and memory, programs on their way
  *   quiet       nothing is left when all is over
  *
- * and those of sim/custody, sim/data, sim/idle, sim/resources and sim/sweep. */
+ * and those of sim/custody, sim/data, sim/idle, sim/resources, sim/sweep and sim/work. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -444,9 +444,12 @@ static void check_number (pxi_sim_peer *peer, pxi_away_look *looks, uint32_t n)
     qsort (looks, n, sizeof *looks, by_branch_and_peer);
     for (uint32_t from = 0, to; from < n; from = to) {
         uint32_t n_workers = 0, number = PXI_NUMBER_MAX;
+        uint64_t last = 0;
         for (to = from; to < n && looks[to].branch == looks[from].branch; to++) {
-            bool seen = to > from && looks[to].peer == looks[to - 1].peer;
-            n_workers += !seen && looks[to].peer != peer->id;
+            if (looks[to].adopts || looks[to].peer == peer->id || looks[to].peer == last)
+                continue;
+            last = looks[to].peer;
+            n_workers++;
         }
         pxi_sim_executor *executor = pxi_sim_peer_executor (peer, looks[from].job);
         if (executor)
@@ -671,7 +674,7 @@ static void check_bounds (pxi_sim_peer *peer, const pxi_core_sizes *sizes)
     const pxi_core_config *config = &peer->world->config.core;
     uint32_t n_peers = peer->world->config.n_peers;
     uint32_t timers_max = 2 * n_peers + 2 * sizes->jobs + sizes->probes + sizes->leases +
-                          sizes->shared + sizes->programs + sizes->reads + 12;
+                          sizes->shared + sizes->programs + sizes->reads + 13;
     if (sizes->recipes || sizes->held || sizes->copies)
         timers_max += sizes->jobs + 2;
     if (sizes->programs > PXI_BRINGS_MAX)
@@ -685,7 +688,7 @@ static void check_bounds (pxi_sim_peer *peer, const pxi_core_sizes *sizes)
                        sizes->leases + sizes->probes + sizes->takes + sizes->shared +
                        sizes->requests + sizes->claims + sizes->needs + sizes->known +
                        sizes->finished + sizes->repeats + 2 * sizes->recipes + sizes->named / 8 +
-                       sizes->held + sizes->reads + sizes->copies;
+                       sizes->held + sizes->reads + sizes->copies + sizes->orphans;
     uint64_t memory_bytes = MEMORY_REST_BYTES + MEMORY_SENT_BYTES + n_peers * MEMORY_PEER_BYTES +
                             config->view_max * sizeof (void *) + objects * MEMORY_OBJECT_BYTES +
                             (uint64_t)(sizes->jobs + sizes->kept_roots) * MEMORY_JOB_BYTES;
@@ -791,6 +794,7 @@ static void check_peer_quiet (const pxi_sim_peer *peer)
         {"results held", sizes.held},
         {"reads", sizes.reads},
         {"copies of data", sizes.copies},
+        {"orphans", sizes.orphans},
         {"blobs", pxi_map_size (&peer->blobs) - sizes.known},
     };
     for (size_t i = 0; i < sizeof left / sizeof *left; i++) {

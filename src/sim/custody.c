@@ -5,7 +5,7 @@
  *   result      what comes for an attempt that is not at its sender changes nothing
  *   said        once a worker has said what became of an attempt, it does not run there
  *   restarted   with the first word of a peer's new self, all that was shared with the former one ends
- *   stopped     what runs without a master is a root, a redo, or was told to stop
+ *   stopped     what runs without a master is a root, a redo, an orphan, or was told to stop
  *
  * Looks are taken only around the events that can change them. */
 #include "sim/state.h"
@@ -120,28 +120,18 @@ static void check_result (pxi_sim_peer *peer, const pxi_message *message,
     }
 }
 
-static bool is_stopped (const pxi_actions *actions, uint64_t run)
-{
-    for (uint32_t i = 0; i < actions->n; i++) {
-        if (actions->items[i].kind == PXI_DO_STOP && actions->items[i].run == run &&
-            !actions->items[i].flag)
-            return true;
-    }
-    return false;
-}
-
-static bool is_there (pxi_sim_peer *peer, uint64_t run)
+static bool is_there_for (pxi_sim_peer *peer, uint64_t run, uint64_t master)
 {
     pxi_run_look *looks = peer->world->run_looks;
     uint32_t n = pxi_core_runs (peer->core, looks, SIM_LOOKS_MAX);
     for (uint32_t i = 0; i < n && i < SIM_LOOKS_MAX; i++) {
         if (looks[i].run == run)
-            return true;
+            return looks[i].master == master;
     }
     return false;
 }
 
-static void check_restarted (pxi_sim_peer *peer, uint64_t from, const pxi_actions *actions)
+static void check_restarted (pxi_sim_peer *peer, uint64_t from)
 {
     pxi_custody *custody = &peer->world->custody;
     uint32_t n_after = pxi_core_away (peer->core, custody->after, SIM_LOOKS_MAX);
@@ -153,8 +143,7 @@ static void check_restarted (pxi_sim_peer *peer, uint64_t from, const pxi_action
     }
     for (uint32_t i = 0; i < custody->n_runs && i < SIM_LOOKS_MAX; i++) {
         const pxi_run_look *look = &custody->runs[i];
-        bool ended = look->waits ? !is_there (peer, look->run) : is_stopped (actions, look->run);
-        if (look->master == from && !ended)
+        if (look->master == from && is_there_for (peer, look->run, from))
             pxi_check_broken (peer, "restarted: s%llu.%u runs on for a former w%llu",
                               (ull)look->key.subtask, look->key.attempt, (ull)from);
     }
@@ -179,7 +168,7 @@ void pxi_custody_after_step (pxi_sim_peer *peer, const pxi_event *event, const p
 {
     const pxi_custody *custody = &peer->world->custody;
     if (custody->looked && custody->new_self)
-        check_restarted (peer, event->message->from, actions);
+        check_restarted (peer, event->message->from);
     if (custody->looked && may_let_go (event)) {
         /* a CANCEL needs memory; without it, the next handshake tells */
         if (!peer->world->config.short_of_memory)
@@ -216,7 +205,7 @@ void pxi_custody_sweep (pxi_sim_peer *peer, const pxi_run_look *runs, uint32_t n
     for (uint32_t i = 0; i < n_runs; i++) {
         const pxi_run_look *look = &runs[i];
         pxi_sim_executor *executor = pxi_sim_peer_executor (peer, look->job);
-        if (look->master || !executor || executor->root == look->run ||
+        if (look->master || look->is_orphan || !executor || executor->root == look->run ||
             is_redo (custody->after, n_away, look->run))
             continue;
         if (pxi_virtual_runs (executor->virtual, look->run))

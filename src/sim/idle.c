@@ -184,7 +184,7 @@ static bool may_work (const pxi_sim_peer *peer, const pxi_sim_job *job, const px
 {
     const pxi_world *world = peer->world;
     const pxi_tree *tree = &job->config->tree;
-    const uint64_t run_ns = tree->kind == PXI_TREE_SPLIT ? tree->leaf_ns : tree->leaf.mean_ns;
+    const uint64_t run_ns = pxi_workload_divides (tree) ? tree->leaf_ns : tree->leaf.mean_ns;
     const bool is_worth =
         task->size.cpus || (pxi_sweep_must_find_idle (world) &&
                             run_ns >= pxi_max (WORTH_TRIPS * world->slowest_ns, SHORT_NS));

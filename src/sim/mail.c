@@ -21,7 +21,7 @@ static size_t padded (size_t size)
     return (size + 15) & ~(size_t)15;
 }
 
-enum { ARRAYS_MAX = 3 }; /* of one message */
+enum { ARRAYS_MAX = 4 }; /* of one message */
 
 /* An array or a text that a message points to. */
 typedef struct array {
@@ -42,19 +42,21 @@ typedef struct arrays {
 
 static arrays arrays_of (pxi_message *of)
 {
-    enum { RECORD = 100, ATTEMPT = 60, KEY = 16, REPORT = 24, RESULT = 24, NOTE = 17 };
+    enum { RECORD = 100, ATTEMPT = 60, KEY = 16, REPORT = 24, RESULT = 24, NOTE = 17, ORPHAN = 26 };
     if (pxi_message_is_gossip (of))
         return (arrays){{ARRAY (of->gossip.records, of->gossip.n_records, RECORD)}};
     switch (of->kind) {
     case PXI_PROBE:
         return (arrays){{ARRAY (of->probe.attempts, of->probe.n_attempts, ATTEMPT),
                          ARRAY (of->probe.demands.items, of->probe.demands.n, 0),
+                         ARRAY (of->probe.orphans.items, of->probe.orphans.n, ORPHAN),
                          TEXT (of->probe.need)}};
     case PXI_CANNOT:
         return (arrays){{TEXT (of->cannot.need)}};
     case PXI_DISPATCH:
         return (arrays){{ARRAY (of->dispatch.attempts, of->dispatch.n_attempts, ATTEMPT),
                          ARRAY (of->dispatch.demands.items, of->dispatch.demands.n, 0),
+                         ARRAY (of->dispatch.orphans.items, of->dispatch.orphans.n, ORPHAN),
                          TEXT (of->dispatch.need)}};
     case PXI_DECLINE:
         return (arrays){{ARRAY (of->decline.demands.items, of->decline.demands.n, 0)}};
@@ -77,6 +79,8 @@ static arrays arrays_of (pxi_message *of)
                          TEXT (of->inherit.need)}};
     case PXI_DATA:
         return (arrays){{ARRAY (of->data.keys, of->data.n_keys, KEY)}};
+    case PXI_ORPHANS:
+        return (arrays){{ARRAY (of->orphans.list.items, of->orphans.list.n, ORPHAN)}};
     default:
         return (arrays){0};
     }

@@ -188,6 +188,7 @@ static void count_work (pxi_sim_peer *peer, const pxi_burst *burst, bool done)
     bool first = done && !burst->cancelled && !pxi_map_get (&world->done, burst->work, NULL);
     if (first)
         pxi_map_put (&world->done, burst->work, 1);
+    peer->worked_ns += spent_ns;
     *(first ? &world->report.done_ns : &world->report.wasted_ns) += spent_ns;
 }
 
@@ -397,8 +398,7 @@ void pxi_sim_peer_run (pxi_sim_peer *peer, pxi_sim_job *job, const pxi_action *a
     else if (peer->config->other_user && action->peer)
         pxi_virtual_refuse (executor->virtual, action->run, PXI_RESULT_CANNOT);
     else
-        pxi_virtual_run (executor->virtual, action->run, action->attempt.blob,
-                         action->attempt.shared_blob);
+        pxi_virtual_run (executor->virtual, action);
 }
 
 static void do_run (pxi_sim_peer *peer, const pxi_action *action)
@@ -635,6 +635,7 @@ static void step (pxi_sim_peer *peer, const pxi_event *event)
     now.now_ns = pxi_sim_peer_now_ns (peer);
     world->report.n_events++;
     pxi_sim_data_before_step (peer, &now);
+    pxi_sim_work_before_step (peer, &now);
     if (event->kind == PXI_EV_FINISHED)
         pxi_sim_resources_release (peer, event->run);
     if (!world->config.unchecked)

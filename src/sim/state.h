@@ -76,6 +76,7 @@ struct pxi_sim_peer {
     pxi_world *world;
     const pxi_world_peer *config;
     uint32_t index, speed_permille;
+    uint64_t worked_ns; /* slot time of all its tasks, in worlds that count work */
     uint64_t id, incarnation;
     char name[PXI_NAME_SIZE];
     bool up, leaving, drained;
@@ -229,6 +230,10 @@ struct pxi_world {
     pxi_run_look run_looks[SIM_LOOKS_MAX];
     pxi_peer_look peer_looks[PXI_VIEW_MAX];
     pxi_custody custody;
+    struct {                        /* work.c */
+        uint64_t n_losses, lost_ns; /* and what the lost hosts had computed */
+        bool is_unbounded;          /* there was a fault of another kind */
+    } work;
 };
 
 static inline uint32_t pxi_sim_count (const pxi_list *list)
@@ -482,6 +487,12 @@ bool pxi_thrift_applies (const pxi_world *world);
 void pxi_thrift_extra (pxi_sim_peer *peer, const pxi_away_look *looks, uint32_t n);
 void pxi_thrift_input (pxi_world *world, const pxi_parcel *parcel); /* it begins */
 void pxi_thrift_quiet (const pxi_sim_peer *peer);
+
+/* ---- work.c ----------------------------------------------------------------------------------- */
+
+void pxi_sim_work_fault (pxi_world *world, const pxi_fault *fault); /* it begins */
+void pxi_sim_work_before_step (pxi_sim_peer *peer, const pxi_event *event);
+void pxi_sim_work_check (pxi_world *world); /* when nothing computes any more */
 
 /* ---- custody.c -------------------------------------------------------------------------------- */
 

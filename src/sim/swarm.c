@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/number.h"
 #include "base/print.h"
+#include "sim/memory.h"
 
 #define NODES_MAX 10000
 #define TREES_MAX 4 /* jobs of most worlds */
@@ -1075,6 +1076,53 @@ static void draw_mix (pxi_swarm *swarm, uint64_t seed)
     }
 }
 
+/* A list, a comb, or a balanced or lopsided tree. */
+static pxi_tree draw_forks (pxi_prng *prng)
+{
+    static const uint32_t first_percents[] = {100, 100, 0, 50, 50, 10, 90};
+    pxi_tree tree = pxi_workload_loop (0, 0);
+    tree.kind = PXI_TREE_FORK;
+    tree.seed = pxi_prng_next (prng);
+    tree.first_percent =
+        first_percents[pxi_prng_below (prng, sizeof first_percents / sizeof *first_percents)];
+    tree.computes_beside = one_in (prng, 2);
+    const bool is_narrow = tree.first_percent % 100 == 0;
+    tree.leaf_ns = 20 * PXI_MS << between (prng, 0, 7);
+    tree.work_ns = tree.leaf_ns * between (prng, 50, is_narrow ? 300 : 3000);
+    tree.cut_permille = !is_narrow && one_in (prng, 3) ? (uint32_t)between (prng, 1, 100) : 0;
+    return tree;
+}
+
+/* One tree on equal hosts. In two thirds of these worlds, a worker is lost, stands still or leaves. */
+static void draw_trees (pxi_swarm *swarm, uint64_t seed)
+{
+    static const pxi_fault_kind losses[] = {PXI_FAULT_CRASH, PXI_FAULT_CRASH, PXI_FAULT_PAUSE,
+                                            PXI_FAULT_DRAIN};
+    pxi_prng prng = drawn_from (seed, UINT64_C (0x7472656573));
+    pxi_world_config *config = &swarm->config;
+    const uint32_t n_peers = (uint32_t)between (&prng, 3, PXI_SWARM_PEERS_MAX);
+    const uint32_t slots = one_in (&prng, 2) ? 1 : (uint32_t)between (&prng, 2, 4);
+    *config = pxi_world_config_one_job (seed, swarm->peers, n_peers, swarm->jobs);
+    config->counts_work = true;
+    config->notice_ns = one_in (&prng, 3) ? 1000 * magnitude (&prng, 2) : 0;
+    for (uint32_t i = 0; i < n_peers; i++)
+        swarm->peers[i] = (pxi_world_peer){.slots = slots, .speed_permille = 1000};
+    swarm->jobs[0] = (pxi_world_job){.at_ns = 2 * PXI_SECOND, .tree = draw_forks (&prng)};
+    if (one_in (&prng, 3))
+        return;
+    free (swarm->faults);
+    pxi_fault *fault = swarm->faults = pxi_sim_zeroed (1, sizeof *fault);
+    const uint64_t length_ns = swarm->jobs->tree.work_ns / n_peers / slots;
+    fault->kind = losses[pxi_prng_below (&prng, sizeof losses / sizeof *losses)];
+    fault->peer = (uint32_t)between (&prng, 1, n_peers - 1);
+    fault->at_ns = swarm->jobs->at_ns + between (&prng, length_ns / 4, length_ns);
+    fault->duration_ns = fault->kind == PXI_FAULT_PAUSE ? PXI_MS * between (&prng, 300, 8000) : 0;
+    fault->way = fault->kind == PXI_FAULT_DRAIN || one_in (&prng, 2);
+    config->faults = fault;
+    config->n_faults = 1;
+    config->calm_ns = fault->at_ns + 1;
+}
+
 void pxi_swarm_draw (pxi_swarm *swarm, uint64_t seed)
 {
     static void (*const kinds[]) (pxi_swarm * swarm, uint64_t seed) = {
@@ -1083,7 +1131,8 @@ void pxi_swarm_draw (pxi_swarm *swarm, uint64_t seed)
         draw_verify,   draw_heirs,  draw_heirs_with_journals,
         draw_once,     draw_files,  draw_data,
         draw_users,    draw_shares, draw_sized,
-        draw_relay,    draw_slow,   draw_mix};
+        draw_relay,    draw_slow,   draw_mix,
+        draw_trees};
     enum { N_KINDS = sizeof kinds / sizeof *kinds };
     uint64_t kind = seed / PXI_SWARM_FROM (1); /* 0 = none of these */
     draw (swarm, seed);

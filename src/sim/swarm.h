@@ -28,6 +28,7 @@
 #define PXI_SWARM_RELAY_FROM PXI_SWARM_FROM (16)   /* peers that fetch from each other */
 #define PXI_SWARM_SLOW_FROM PXI_SWARM_FROM (17)    /* peers with different detection times */
 #define PXI_SWARM_MIX_FROM PXI_SWARM_FROM (18)     /* users who need different resources */
+#define PXI_SWARM_TREES_FROM PXI_SWARM_FROM (19)   /* trees of forks, whose work is bounded */
 
 enum { PXI_SWARM_PEERS_MAX = 12, PXI_SWARM_JOBS_MAX = 6, PXI_SWARM_FILES_MAX = 8 };
 

@@ -58,6 +58,8 @@ uint64_t pxi_workload_longest_ns (const pxi_tree *tree)
 {
     if (tree->kind == PXI_TREE_LIST)
         return longest_given_ns (tree);
+    if (tree->kind == PXI_TREE_FORK)
+        return pxi_max (2 * tree->leaf_ns, tree->work_ns / 1000 * tree->cut_permille);
     uint64_t uncut_ns = tree->fan_max < 2 ? tree->work_ns : tree->leaf_ns;
     uint64_t leaf_ns = tree->kind == PXI_TREE_RANGE   ? tree->n_items * tree->item_ns
                        : tree->kind == PXI_TREE_SPLIT ? uncut_ns
@@ -102,7 +104,7 @@ pxi_node pxi_workload_root (const pxi_tree *tree)
 {
     return (pxi_node){
         .state = pxi_mix64 (tree->seed + GOLDEN),
-        .work_ns = tree->kind == PXI_TREE_SPLIT ? tree->work_ns : 0,
+        .work_ns = pxi_workload_divides (tree) ? tree->work_ns : 0,
         .length = tree->kind == PXI_TREE_SEARCH,
     };
 }
@@ -114,6 +116,8 @@ static bool is_leaf (const pxi_tree *tree, const pxi_node *node, pxi_prng *prng)
     bool cut_short = pxi_prng_chance (prng, tree->leaf_ppm);
     if (tree->kind == PXI_TREE_SPLIT)
         return node->work_ns <= tree->leaf_ns || tree->fan_max < 2;
+    if (tree->kind == PXI_TREE_FORK)
+        return node->work_ns < 2 * tree->leaf_ns;
     if (tree->kind == PXI_TREE_LIST || tree->kind == PXI_TREE_RANGE)
         return node->depth > 0;
     return node->depth >= tree->depth_max || (cut_short && node->depth > 0);
@@ -154,6 +158,23 @@ static bool asks_back (const pxi_tree *tree, const pxi_node *node)
     return tree->back_to && node->depth && node->state == tree->back_from;
 }
 
+/* Return the work of the part that a task forks first. */
+static uint64_t first_part_ns (const pxi_tree *tree, const pxi_node *node)
+{
+    return pxi_min (pxi_max (node->work_ns / 100 * tree->first_percent, tree->leaf_ns),
+                    node->work_ns - tree->leaf_ns);
+}
+
+static void shape_fork (const pxi_tree *tree, const pxi_node *node, pxi_shape *shape)
+{
+    const uint64_t second_ns = node->work_ns - first_part_ns (tree, node);
+    const bool is_beside = tree->computes_beside && second_ns < 2 * tree->leaf_ns;
+    shape->before_ns += node->work_ns / 1000 * tree->cut_permille;
+    shape->beside_ns = is_beside ? second_ns : 0;
+    shape->n_rounds = 1;
+    shape->n_children = is_beside ? 1 : 2;
+}
+
 void pxi_workload_shape (const pxi_tree *tree, const pxi_node *node, pxi_shape *shape)
 {
     pxi_prng prng;
@@ -181,6 +202,10 @@ void pxi_workload_shape (const pxi_tree *tree, const pxi_node *node, pxi_shape *
     shape->before_ns = drawn_ns / 2;
     shape->after_ns = drawn_ns - shape->before_ns;
     shape->shared = shared_of (tree, node);
+    if (tree->kind == PXI_TREE_FORK) {
+        shape_fork (tree, node, shape);
+        return;
+    }
     if (tree->kind != PXI_TREE_RANDOM) {
         shape->n_rounds = 1;
         shape->n_children = tree->kind == PXI_TREE_RANGE ? 0 : tree->fan_max;
@@ -283,6 +308,9 @@ static pxi_node next_child (const pxi_tree *tree, const pxi_node *node, const px
                       .shared = shape->shared};
     if (tree->kind == PXI_TREE_SPLIT)
         child.work_ns = child_work_ns (node, shape->n_children, index, sums);
+    else if (tree->kind == PXI_TREE_FORK)
+        child.work_ns =
+            index ? node->work_ns - first_part_ns (tree, node) : first_part_ns (tree, node);
     else if (tree->kind == PXI_TREE_LIST)
         child.work_ns = tree->times_ns[index];
     else if (tree->kind == PXI_TREE_SEARCH)
@@ -390,7 +418,7 @@ static bool enter (struct walk *walk, const pxi_node *node, bool wanted)
     pxi_workload_shape (walk->tree, node, &level->shape);
     level->hash = pxi_workload_own (node, &level->shape);
     pxi_serial *serial = walk->serial;
-    uint64_t own_ns = level->shape.before_ns + level->shape.after_ns;
+    uint64_t own_ns = level->shape.before_ns + level->shape.beside_ns + level->shape.after_ns;
     serial->n_all++;
     serial->all_ns += own_ns;
     if (!wanted)
@@ -463,7 +491,8 @@ bool pxi_workload_serial (const pxi_tree *tree, uint64_t nodes_max, uint64_t pic
             continue;
         }
         struct level done = *level;
-        done.critical_ns += done.shape.before_ns + done.shape.after_ns;
+        done.critical_ns = done.shape.before_ns + pxi_max (done.critical_ns, done.shape.beside_ns) +
+                           done.shape.after_ns;
         pxi_result result = done.shape.fails ? PXI_RESULT_FAILED : PXI_RESULT_OK;
         walk.n_levels--;
         if (walk.n_levels && done.wanted)

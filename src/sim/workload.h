@@ -39,6 +39,7 @@ typedef enum pxi_tree_kind {
     PXI_TREE_RECURRENCE,
     /* branch and bound, fan_max ways at each of depth_max steps: the shortest way counts */
     PXI_TREE_SEARCH,
+    PXI_TREE_FORK, /* divisible work, cut in two at `first_percent` down to leaf_ns */
 } pxi_tree_kind;
 
 enum { PXI_TREE_NUMBERS_MAX = 4 };
@@ -59,7 +60,11 @@ typedef struct pxi_tree {
     uint32_t first_ppm;        /* tasks that want only their first subtask and cancel the others */
     uint32_t fail_ppm;         /* tasks whose result is a failure */
     pxi_law leaf, inner;       /* run time; inner mean 0 = interior nodes take no time */
-    uint64_t work_ns, leaf_ns; /* SPLIT */
+    uint64_t work_ns, leaf_ns; /* SPLIT, FORK */
+    /* FORK: share of the part that is forked first. Each part has at least one leaf, so 0 and 100 give combs */
+    uint32_t first_percent;
+    uint32_t cut_permille; /* FORK: of its work that a task takes to cut it, as in a quicksort */
+    bool computes_beside;  /* FORK: a second part of one leaf is computed between fork and join */
     const uint64_t *times_ns;  /* LIST: fan_max of them, the caller's */
     uint64_t n_items, item_ns; /* RANGE: and what one takes in C */
     uint32_t granule;          /* RANGE: items of a work group; 0 = 1 */
@@ -95,7 +100,7 @@ typedef struct pxi_tree {
 
 typedef struct pxi_node {
     uint64_t state;
-    uint64_t work_ns; /* SPLIT, LIST */
+    uint64_t work_ns; /* SPLIT, FORK, LIST */
     uint32_t depth;
     bool stays;                    /* its result does */
     bool is_sized;                 /* its master has stated its resources */
@@ -109,6 +114,7 @@ typedef struct pxi_shape {
     uint32_t n_rounds, n_children; /* branches, and subtasks of each; 0 rounds = a leaf */
     uint32_t number, size_bytes;
     uint64_t before_ns, after_ns; /* run time before the first branch and after the last */
+    uint64_t beside_ns;           /* and while its only branch is open */
     bool first_only, fails;
     bool stays;             /* results of its branches do, except of the last */
     pxi_shared_name shared; /* of its branches */
@@ -117,6 +123,10 @@ typedef struct pxi_shape {
 
 /* Return a loop of `n` equal subtasks with small payloads, whose branch number is the default, which rises. */
 pxi_tree pxi_workload_loop (uint32_t n, uint64_t run_ns);
+static inline bool pxi_workload_divides (const pxi_tree *tree)
+{
+    return tree->kind == PXI_TREE_SPLIT || tree->kind == PXI_TREE_FORK;
+}
 pxi_node pxi_workload_root (const pxi_tree *tree);
 void pxi_workload_shape (const pxi_tree *tree, const pxi_node *node, pxi_shape *shape);
 /* Child `index` in [0, n_rounds * n_children). */

@@ -429,6 +429,7 @@ void pxi_world_fault (pxi_world *world, const pxi_fault *fault)
                    (unsigned long long)(fault->duration_ns / PXI_MS));
     world->faulty_until_ns =
         pxi_max (world->faulty_until_ns, world->time.now_ns + fault->duration_ns);
+    pxi_sim_work_fault (world, fault);
     begin (world, peer, fault);
 }
 
@@ -715,8 +716,10 @@ bool pxi_world_settle (pxi_world *world)
     bool fine = run_quiet (world, lapse_ns);
     if (fine && world->calm && !world->config.unchecked && shuffled_ns > world->time.now_ns)
         fine = pxi_world_run_until (world, shuffled_ns);
-    if (fine && !world->config.unchecked)
+    if (fine && !world->config.unchecked) {
         pxi_check_quiet (world);
+        pxi_sim_work_check (world);
+    }
     if (world->calm && !world->config.unchecked)
         pxi_sweep_views (world);
     return is_fine (world);

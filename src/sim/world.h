@@ -200,6 +200,7 @@ typedef struct pxi_world_report {
     /* where it is told: time that tasks took the first time they were done; and all other time of
      * tasks: again, cancelled, lost */
     uint64_t done_ns, wasted_ns;
+    uint64_t reported_ns; /* slot time of the job that ended last, as its root's peer knew it */
     uint64_t slots_speed_permille;      /* sum over peers of slots x speed */
     uint32_t n_jobs_done, n_jobs_ended; /* ended: cancelled, or their root's peer crashed */
     uint32_t n_crashes;

@@ -111,6 +111,7 @@ static void set_probe (pxi_arena *arena, const pxi_message *message, envelope *o
     PROBE_FIELDS (SET_FIELD, SET_FIELD)
     pxi_set_attempts (arena, pxi_message_attempts (message), out);
     set_need (body->need, out);
+    pxi_set_orphans (arena, body->orphans, false, out);
     pxi_set_demands (arena, body->demands, out);
 }
 
@@ -122,6 +123,7 @@ static px_err take_probe (const envelope *in, pxi_decoded *decoded, char *why)
     body->attempts = decoded->memory;
     TRY (check_device_probe (body, why));
     TRY (take_need (in, decoded, &body->need, why));
+    TRY (pxi_take_orphans (in, decoded, &body->orphans, why));
     return pxi_take_demands (in, decoded, &body->demands, why);
 }
 
@@ -224,6 +226,7 @@ static void set_dispatch (pxi_arena *arena, const pxi_message *message, envelope
     DISPATCH_FIELDS (SET_FIELD, SET_FIELD)
     pxi_set_attempts (arena, pxi_message_attempts (message), out);
     set_need (body->need, out);
+    pxi_set_orphans (arena, body->orphans, false, out);
     pxi_set_demands (arena, body->demands, out);
 }
 
@@ -235,6 +238,7 @@ static px_err take_dispatch (const envelope *in, pxi_decoded *decoded, char *why
     TRY (pxi_take_attempts (in, PXI_DISPATCH_MAX, decoded, &body->n_attempts, why));
     body->attempts = decoded->memory;
     TRY (take_need (in, decoded, &body->need, why));
+    TRY (pxi_take_orphans (in, decoded, &body->orphans, why));
     return pxi_take_demands (in, decoded, &body->demands, why);
 }
 
@@ -286,6 +290,7 @@ static px_err take_result (const envelope *in, pxi_decoded *decoded, char *why)
 static void set_cancel (pxi_arena *arena, const pxi_message *message, envelope *out)
 {
     const pxi_cancel_message *body = &message->cancel;
+    SET (out, is_lost, body->is_lost);
     pxi_set_keys (arena, body->keys, body->n_keys, out);
 }
 
@@ -293,6 +298,7 @@ static px_err take_cancel (const envelope *in, pxi_decoded *decoded, char *why)
 {
     pxi_cancel_message *body = &decoded->message.cancel;
     CHECK (in->n_key_subtasks > 0, "it contains no subtask ids");
+    body->is_lost = in->is_lost;
     TRY (pxi_take_keys (in, decoded, &body->n_keys, why));
     body->keys = decoded->memory;
     return PX_OK;
@@ -301,6 +307,7 @@ static px_err take_cancel (const envelope *in, pxi_decoded *decoded, char *why)
 #define HANDSHAKE_FIELDS(FIELD, NEEDED)                                                            \
     FIELD (sequence, number)                                                                       \
     FIELD (duration_ns, patience_ns)                                                               \
+    FIELD (n_duplicates, n_duplicates)                                                             \
     FIELD (reserve, is_only_choice)
 
 static void set_handshake (pxi_arena *arena, const pxi_message *message, envelope *out)
@@ -314,6 +321,8 @@ static px_err take_handshake (const envelope *in, pxi_decoded *decoded, char *wh
 {
     pxi_handshake_message *body = &decoded->message.handshake;
     HANDSHAKE_FIELDS (TAKE_FIELD, TAKE_NEEDED)
+    CHECK (in->n_duplicates <= in->n_key_subtasks, "it marks %u of %zu attempts as duplicates",
+           in->n_duplicates, in->n_key_subtasks);
     TRY (pxi_take_keys (in, decoded, &body->n_keys, why));
     body->keys = decoded->memory;
     return PX_OK;
@@ -572,6 +581,55 @@ static px_err take_heir (const envelope *in, pxi_decoded *decoded, char *why)
     return PX_OK;
 }
 
+/* ---- orphans --------------------------------------------------------------------------------- */
+
+#define ORPHANS_FIELDS(FIELD, NEEDED)                                                              \
+    NEEDED (job_origin, job.origin)                                                                \
+    FIELD (job_number, job.number)                                                                 \
+    FIELD (word, word)                                                                             \
+    FIELD (lasting_ns, reported_ns)
+
+#define FAMILY_FIELDS(FIELD, NEEDED)                                                               \
+    NEEDED (family, family)                                                                        \
+    FIELD (new_family, new_family)                                                                 \
+    FIELD (name_high, name.digest[0])                                                              \
+    FIELD (name_low, name.digest[1])                                                               \
+    FIELD (subtask, key.subtask)                                                                   \
+    FIELD (attempt, key.attempt)
+
+static void set_family (const pxi_orphans_message *body, Pxi__Wire__Orphans *out)
+{
+    FAMILY_FIELDS (SET_FIELD, SET_FIELD)
+}
+
+static px_err take_family (const Pxi__Wire__Orphans *in, pxi_orphans_message *body, char *why)
+{
+    CHECK (in, "it is about orphans, but names no family");
+    FAMILY_FIELDS (TAKE_FIELD, TAKE_NEEDED)
+    CHECK (body->word != PXI_ORPHANS_ADOPT || (in->subtask && in->attempt),
+           "it adopts an orphan, but names no attempt");
+    return PX_OK;
+}
+
+static void set_orphans (pxi_arena *arena, const pxi_message *message, envelope *out)
+{
+    const pxi_orphans_message *body = &message->orphans;
+    ORPHANS_FIELDS (SET_FIELD, SET_FIELD)
+    pxi_set_orphans (arena, body->list, true, out);
+    if (out->orphans)
+        set_family (body, out->orphans);
+}
+
+static px_err take_orphans (const envelope *in, pxi_decoded *decoded, char *why)
+{
+    pxi_orphans_message *body = &decoded->message.orphans;
+    CHECK (in->word >= 1 && in->word <= PXI_ORPHANS_ADOPT,
+           "it contains an unknown operation %u on orphans", in->word);
+    ORPHANS_FIELDS (TAKE_FIELD, TAKE_NEEDED)
+    TRY (take_family (in->orphans, body, why));
+    return pxi_take_orphans (in, decoded, &body->list, why);
+}
+
 /* ---- all kinds ------------------------------------------------------------------------------- */
 
 static const struct form {
@@ -605,6 +663,7 @@ static const struct form {
     [PXI_INHERIT] = {.set = set_inherit, .take = take_inherit},
     [PXI_HEIR] = {.set = set_heir, .take = take_heir},
     [PXI_DATA] = {.set = set_data, .take = take_data, .may_have_bytes = true},
+    [PXI_ORPHANS] = {.set = set_orphans, .take = take_orphans},
 };
 
 /* The core may wait for longer than a message may say. */

@@ -18,11 +18,12 @@
 enum {
     /* Largest forms on the wire, tags and lengths included. */
     /* every single field of an envelope at once, all best values, a need, steps, demands */
-    PLAIN_SIZE_MAX = 1670 + 32 * PXI_DEMANDS_MAX,
+    PLAIN_SIZE_MAX = 1790 + 32 * PXI_DEMANDS_MAX,
     RECORD_SIZE_MAX = 75 + 8 * PXI_PEER_MODULES_MAX + PXI_NAME_SIZE,
-    ATTEMPT_SIZE_MAX = 224,
+    ATTEMPT_SIZE_MAX = 260,
+    ORPHAN_SIZE_MAX = 3 * 8 + 5,
     KEY_SIZE_MAX = 8 + 5, /* fixed64, varint of 32 bits */
-    REPORT_SIZE_MAX = KEY_SIZE_MAX + 10 + 10,
+    REPORT_SIZE_MAX = KEY_SIZE_MAX + 3 * 10 + 8 + 1,
     REQUEST_SIZE_MAX = 16 + 1 + 8,
     /* Keys and reports unpack to less than their size on the wire and the rest of a valid message
      * is a few KiB, so twice the envelope is ample; what would unpack to more (an empty submessage
@@ -33,6 +34,10 @@ static_assert (PLAIN_SIZE_MAX + PXI_KEYS_MAX * REPORT_SIZE_MAX <= PXI_ENVELOPE_S
                "a full handshake fits an envelope");
 static_assert (PLAIN_SIZE_MAX + PXI_CARRIED_MAX * ATTEMPT_SIZE_MAX <= PXI_ENVELOPE_SIZE_MAX,
                "a full probe fits an envelope");
+static_assert (PLAIN_SIZE_MAX + PXI_DISPATCH_MAX * ATTEMPT_SIZE_MAX +
+                       PXI_ORPHANS_MAX * ORPHAN_SIZE_MAX <=
+                   PXI_ENVELOPE_SIZE_MAX,
+               "a full dispatch fits an envelope with its orphans");
 static_assert (PLAIN_SIZE_MAX + PXI_REQUESTS_MAX * REQUEST_SIZE_MAX <= PXI_ENVELOPE_SIZE_MAX,
                "a full request fits an envelope");
 static_assert (PLAIN_SIZE_MAX + PXI_RECORDS_MAX * RECORD_SIZE_MAX <= PXI_ENVELOPE_SIZE_MAX,
@@ -197,6 +202,7 @@ px_err pxi_codec_decode (const void *data, size_t size, uint32_t n_payloads, pxi
 void pxi_codec_fini (pxi_decoded *decoded)
 {
     free (decoded->memory);
+    free (decoded->orphans);
     *decoded = (pxi_decoded){0};
 }
 

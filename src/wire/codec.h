@@ -26,7 +26,7 @@ pxi_bytes *pxi_codec_encode (const pxi_message *message);
 /* A decoded message and the memory that its arrays lie in. */
 typedef struct pxi_decoded {
     pxi_message message;
-    void *memory;
+    void *memory, *orphans;
     pxi_best bests[PXI_BESTS_MAX]; /* of the message */
     char need[PXI_NEED_SIZE];      /* the same */
     char steps[PXI_STEPS_SIZE];    /* the same */

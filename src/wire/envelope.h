@@ -40,6 +40,8 @@ void pxi_set_reports (pxi_arena *arena, const pxi_report *reports, size_t n, env
 void pxi_set_results (pxi_arena *arena, const pxi_returned *results, size_t n, envelope *out);
 void pxi_set_notes (pxi_arena *arena, const pxi_request_note *notes, size_t n, envelope *out);
 void pxi_set_demands (pxi_arena *arena, pxi_demand_list demands, envelope *out);
+/* Make out->orphans, if there are any or `always`. */
+void pxi_set_orphans (pxi_arena *arena, pxi_orphan_list list, bool always, envelope *out);
 /* Return NULL if there are none to send. */
 Pxi__Wire__Resources *pxi_new_resources (pxi_arena *arena, const pxi_resources *resources);
 
@@ -53,6 +55,8 @@ px_err pxi_take_results (const envelope *in, pxi_decoded *decoded, uint32_t *n_t
 px_err pxi_take_notes (const envelope *in, pxi_decoded *decoded, uint32_t *n_taken, char *why);
 
 px_err pxi_take_demands (const envelope *in, pxi_decoded *decoded, pxi_demand_list *demands,
+                         char *why);
+px_err pxi_take_orphans (const envelope *all, pxi_decoded *decoded, pxi_orphan_list *list,
                          char *why);
 px_err pxi_take_resources (const Pxi__Wire__Resources *in, pxi_resources *resources, char *why);
 /* Copy a text into an array of `size` zeros. `what`: a text with its article. */

@@ -1,4 +1,4 @@
-/* The arrays in an envelope, both ways: records, attempts, keys, reports, results, notes and demands. */
+/* The arrays in an envelope, both ways: records, attempts, keys, reports, results, notes, demands and orphans. */
 #include <stdlib.h>
 
 #include "base/assert.h"
@@ -71,6 +71,10 @@ void pxi_set_records (pxi_arena *arena, const pxi_peer_record *records, size_t n
     FIELD (heir, trail.heir)                                                                       \
     FIELD (trail_high, trail.kept.digest[0])                                                       \
     FIELD (trail_low, trail.kept.digest[1])                                                        \
+    FIELD (name_high, name.digest[0])                                                              \
+    FIELD (name_low, name.digest[1])                                                               \
+    FIELD (family, family)                                                                         \
+    FIELD (with_orphans, has_orphans)                                                              \
     FIELD (verify_ppm, verify_ppm)                                                                 \
     FIELD (once, once)                                                                             \
     FIELD (stays, stays)                                                                           \
@@ -143,11 +147,31 @@ void pxi_set_reports (pxi_arena *arena, const pxi_report *reports, size_t n, env
     SET_COLUMN (out, key_attempts, arena, n, reports[at].key.attempt);
     SET_COLUMN (out, report_run_ns, arena, n, reports[at].run_ns);
     SET_COLUMN (out, report_progress, arena, n, reports[at].progress);
+    bool any_tree = false;
+    for (size_t i = 0; i < n; i++)
+        any_tree |= reports[i].spent_ns || reports[i].family || reports[i].waits;
+    if (!any_tree)
+        return;
+    SET_COLUMN (out, report_spent_ns, arena, n, reports[at].spent_ns);
+    SET_COLUMN (out, report_families, arena, n, reports[at].family);
+    SET_COLUMN (out, report_waits, arena, n, reports[at].waits);
+}
+
+void pxi_set_orphans (pxi_arena *arena, pxi_orphan_list list, bool always, envelope *out)
+{
+    PXI_ASSERT (list.n <= PXI_ORPHANS_MAX);
+    if (!(list.n || always) || !(out->orphans = pxi_arena_alloc (arena, sizeof *out->orphans)))
+        return;
+    pxi__wire__orphans__init (out->orphans);
+    SET_COLUMN (out->orphans, keys, arena, list.n, list.items[at].key);
+    SET_COLUMN (out->orphans, holders, arena, list.n, list.items[at].holder);
+    SET_COLUMN (out->orphans, families, arena, list.n, list.items[at].family);
+    SET_COLUMN (out->orphans, work_ms, arena, list.n, list.items[at].work_ms);
 }
 
 void pxi_set_results (pxi_arena *arena, const pxi_returned *results, size_t n, envelope *out)
 {
-    bool any_device = false, any_stays = false;
+    bool any_device = false, any_stays = false, any_tree = false;
     PXI_ASSERT (n <= PXI_RESULTS_MAX);
     SET_COLUMN (out, key_subtasks, arena, n, results[at].key.subtask);
     SET_COLUMN (out, key_attempts, arena, n, results[at].key.attempt);
@@ -157,7 +181,10 @@ void pxi_set_results (pxi_arena *arena, const pxi_returned *results, size_t n, e
     for (size_t i = 0; i < n; i++) {
         any_device |= results[i].device != 0 || results[i].first;
         any_stays |= results[i].stayed.sum != 0;
+        any_tree |= results[i].beyond_ns != 0;
     }
+    if (any_tree)
+        SET_COLUMN (out, result_beyond_ns, arena, n, results[at].beyond_ns);
     if (any_stays) {
         SET_COLUMN (out, stayed_sizes, arena, n, results[at].stayed.size_bytes);
         SET_COLUMN (out, stayed_sums, arena, n, results[at].stayed.sum);
@@ -354,11 +381,40 @@ px_err pxi_take_reports (const envelope *in, pxi_decoded *decoded, uint32_t *n_t
     CHECK (in->n_report_run_ns == n && in->n_report_progress == n,
            "it reports on %zu subtasks, but has %zu run times and %zu progress counts", n,
            in->n_report_run_ns, in->n_report_progress);
+    const size_t n_trees = in->n_report_spent_ns;
+    CHECK ((n_trees == 0 || n_trees == n) && in->n_report_families == n_trees &&
+               in->n_report_waits == n_trees,
+           "it reports on %zu subtasks, but on another number of subtrees", n);
     MAKE_ARRAY (pxi_report, reports, n);
+    TAKE_COLUMN (in, report_spent_ns, reports, spent_ns);
+    TAKE_COLUMN (in, report_families, reports, family);
+    TAKE_COLUMN (in, report_waits, reports, waits);
     TAKE_COLUMN (in, key_subtasks, reports, key.subtask);
     TAKE_COLUMN (in, key_attempts, reports, key.attempt);
     TAKE_COLUMN (in, report_run_ns, reports, run_ns);
     TAKE_COLUMN (in, report_progress, reports, progress);
+    return PX_OK;
+}
+
+px_err pxi_take_orphans (const envelope *all, pxi_decoded *decoded, pxi_orphan_list *list,
+                         char *why)
+{
+    const Pxi__Wire__Orphans *in = all->orphans;
+    const size_t n = in ? in->n_keys : 0;
+    CHECK (n <= PXI_ORPHANS_MAX, "it contains %zu orphans, but the limit is %d", n,
+           PXI_ORPHANS_MAX);
+    CHECK (!in || (in->n_holders == n && in->n_families == n && in->n_work_ms == n),
+           "it contains %zu orphans, but another number of their fields", n);
+    if (!n)
+        return PX_OK;
+    pxi_orphan *items = decoded->orphans = calloc (n, sizeof *items);
+    if (!items)
+        return pxi_fail (PX_ENOMEM, why, "out of memory");
+    TAKE_COLUMN (in, keys, items, key);
+    TAKE_COLUMN (in, holders, items, holder);
+    TAKE_COLUMN (in, families, items, family);
+    TAKE_COLUMN (in, work_ms, items, work_ms);
+    *list = (pxi_orphan_list){items, (uint32_t)n};
     return PX_OK;
 }
 
@@ -401,7 +457,10 @@ px_err pxi_take_results (const envelope *in, pxi_decoded *decoded, uint32_t *n_t
     for (size_t i = 0; i < n; i++)
         CHECK (in->results[i] <= PXI_RESULT_CANNOT, "the result code %u is not known",
                in->results[i]);
+    CHECK (in->n_result_beyond_ns == 0 || in->n_result_beyond_ns == n,
+           "it contains %zu results, but the times of %zu subtrees", n, in->n_result_beyond_ns);
     MAKE_ARRAY (pxi_returned, results, n);
+    TAKE_COLUMN (in, result_beyond_ns, results, beyond_ns);
     TAKE_COLUMN (in, key_subtasks, results, key.subtask);
     TAKE_COLUMN (in, key_attempts, results, key.attempt);
     TAKE_COLUMN (in, results, results, result);

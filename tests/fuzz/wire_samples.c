@@ -12,6 +12,7 @@ static pxi_peer_record records[PXI_RECORDS_MAX];
 static pxi_attempt attempts[PXI_CARRIED_MAX];
 static pxi_key keys[PXI_KEYS_MAX];
 static pxi_report reports[PXI_KEYS_MAX];
+static pxi_orphan orphans[PXI_ORPHANS_MAX];
 static pxi_returned results[PXI_RESULTS_MAX];
 static pxi_request_note requests[PXI_REQUESTS_MAX];
 
@@ -92,12 +93,23 @@ static void fill_arrays (void)
                       {{i % 2 ? UINT64_MAX : 0, i % 2 ? i : 0}}},
             .verify_ppm = i % 2 ? 1000000 : 0,
             .once = i % 3 == 1,
+            .name = {{i % 2 ? UINT64_MAX : 0, i % 2 ? i : 0}},
+            .family = i % 2 ? UINT64_MAX - i : 0,
+            .has_orphans = i % 2,
             .resources = i % 2 ? LARGEST : (pxi_resources){.flags = (uint8_t)i},
         };
     for (uint32_t i = 0; i < PXI_KEYS_MAX; i++) {
         keys[i] = (pxi_key){UINT64_MAX - i, UINT32_MAX - i};
-        reports[i] = (pxi_report){keys[i], UINT64_MAX - i, UINT64_MAX - i};
+        reports[i] = (pxi_report){keys[i],
+                                  UINT64_MAX - i,
+                                  UINT64_MAX - i,
+                                  i % 2 ? UINT64_MAX - i : 0,
+                                  i % 3 ? UINT64_MAX - i : 0,
+                                  i % 2};
     }
+    for (uint32_t i = 0; i < PXI_ORPHANS_MAX; i++)
+        orphans[i] =
+            (pxi_orphan){UINT64_MAX - i, UINT64_MAX - 2 * i, UINT64_MAX - 3 * i, UINT32_MAX - i};
     for (uint32_t i = 0; i < PXI_REQUESTS_MAX; i++)
         requests[i] = (pxi_request_note){
             {{UINT64_MAX - i, i}},
@@ -108,6 +120,7 @@ static void fill_arrays (void)
                                     .result = (pxi_result)(i % (PXI_RESULT_CANNOT + 1)),
                                     .size_bytes = i % 2 ? UINT32_MAX : 0,
                                     .run_ns = UINT64_MAX - i,
+                                    .beyond_ns = i % 2 ? INT64_MIN : i,
                                     .device = i > 1 ? i % (PXI_DEVICES_MAX + 1) : 0,
                                     .first = i > 1 && i % 2};
 }
@@ -163,6 +176,8 @@ static const struct {
     {PXI_DATA, 0, 1},
     {PXI_DATA, 1, 0},
     {PXI_DATA, PXI_KEYS_MAX, 0},
+    {PXI_ORPHANS, 0, 0},
+    {PXI_ORPHANS, PXI_ORPHANS_MAX, 0},
 };
 
 uint32_t wire_sample_count (void)
@@ -190,6 +205,7 @@ static void add_body_of_work (pxi_message *message, uint32_t n)
 {
     const pxi_message_kind kind = message->kind;
     const char *need = longest (PXI_NEED_SIZE);
+    const pxi_orphan_list listed = {n > 1 ? orphans : NULL, n > 1 ? PXI_ORPHANS_MAX : 0};
     if (kind == PXI_PROBE)
         message->probe = (pxi_probe_message){.id = PROBE,
                                              .job = JOB,
@@ -203,7 +219,8 @@ static void add_body_of_work (pxi_message *message, uint32_t n)
                                              .n_attempts = n,
                                              .attempts = attempts,
                                              .each_ns = HOUR_NS,
-                                             .demands = all_demands ()};
+                                             .demands = all_demands (),
+                                             .orphans = listed};
     else if (kind == PXI_OFFER)
         message->offer = (pxi_offer_message){.probe = PROBE,
                                              .job = JOB,
@@ -218,16 +235,16 @@ static void add_body_of_work (pxi_message *message, uint32_t n)
         message->cannot = (pxi_cannot_message){
             .probe = PROBE, .err = PX_ENOMODULE, .pause_ns = HOUR_NS, .distance = MOST};
     else if (kind == PXI_DISPATCH)
-        message->dispatch = (pxi_dispatch_message){MOST, n, attempts, need, all_demands ()};
+        message->dispatch = (pxi_dispatch_message){MOST, n, attempts, need, all_demands (), listed};
     else if (kind == PXI_DECLINE)
         message->decline = (pxi_decline_message){
             .job = JOB, .lease = MOST, .probe = PROBE, .demands = all_demands ()};
     else if (kind == PXI_RESULT)
         message->result = (pxi_result_message){n, results, PXI_SLOTS_MAX};
     else if (kind == PXI_CANCEL)
-        message->cancel = (pxi_cancel_message){n, keys};
+        message->cancel = (pxi_cancel_message){n, keys, true};
     else if (kind == PXI_HANDSHAKE)
-        message->handshake = (pxi_handshake_message){MOST, n, keys, HOUR_NS, true};
+        message->handshake = (pxi_handshake_message){MOST, n, keys, n / 2, HOUR_NS, true};
     else if (kind == PXI_HANDSHAKE_ACK)
         message->ack = (pxi_ack_message){MOST, n, reports};
 }
@@ -268,6 +285,18 @@ static pxi_data_message data_of (uint32_t n, bool has_bytes)
                               .checksum = MOST - 3};
 }
 
+static pxi_orphans_message orphans_of (uint32_t n)
+{
+    return (pxi_orphans_message){.word = n ? PXI_ORPHANS_LIST : PXI_ORPHANS_ADOPT,
+                                 .job = JOB,
+                                 .family = MOST,
+                                 .reported_ns = YEAR_NS,
+                                 .list = {n ? orphans : NULL, n},
+                                 .name = {{MOST - 1, MOST - 2}},
+                                 .key = keys[0],
+                                 .new_family = MOST - 3};
+}
+
 static void add_body (pxi_message *message, uint32_t n)
 {
     const pxi_message_kind kind = message->kind;
@@ -302,6 +331,8 @@ static void add_body (pxi_message *message, uint32_t n)
                                            PX_ENOMODULE,       MOST - 1, MOST - 2};
     else if (kind == PXI_DATA)
         message->data = data_of (n, has_bytes);
+    else if (kind == PXI_ORPHANS)
+        message->orphans = orphans_of (n);
     else
         add_body_of_work (message, n);
 }

@@ -131,6 +131,7 @@ static uint64_t first_of (px_mutant mutant)
            : !strncmp (name, "DATA_", 5)       ? PXI_SWARM_DATA_FROM + 1
            : !strncmp (name, "USERS_", 6)      ? PXI_SWARM_USERS_FROM + 1
            : !strncmp (name, "SIZED_", 6)      ? PXI_SWARM_SIZED_FROM + 1
+           : !strncmp (name, "TREES_", 6)      ? PXI_SWARM_TREES_FROM + 1
            : !strncmp (name, "MIX_", 4)        ? PXI_SWARM_MIX_FROM + 1
                                                : 1;
 }

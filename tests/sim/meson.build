@@ -25,6 +25,9 @@ worlds = {
   'sized wire': ['15000000000201..15000000000220', '15000000000201..15000000000205', '--wire'],
   # several users whose long loops need different resources
   'mix': ['18000000000001..18000000000200', '18000000000001..18000000000010'],
+  # lists, combs and other trees, whose total work is bounded
+  'trees': ['19000000000001..19000000000300', '19000000000001..19000000000010'],
+  'trees wire': ['19000000000301..19000000000330', '19000000000301..19000000000305', '--wire'],
   # a peer that others cannot connect to
   'hidden': ['3000000000001..3000000000250', '3000000000001..3000000000010'],
 }

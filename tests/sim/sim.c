@@ -396,7 +396,9 @@ static pxi_virtual *bench_new (uint32_t n_subtasks, uint32_t slots)
 static void bench_start (pxi_virtual *executor, uint32_t slots)
 {
     pxi_payload root = {.node = pxi_workload_root (&bench.tree)};
-    pxi_virtual_run (executor, 1, bench_blob_new (NULL, &root), 0);
+    pxi_virtual_run (
+        executor,
+        &(pxi_action){.run = 1, .root = true, .attempt.blob = bench_blob_new (NULL, &root)});
     pxi_virtual_slots (executor, slots, 0);
 }
 

@@ -894,7 +894,8 @@ Test (core, subtasks_of_a_tree_go_one_by_one)
     hand_over_all (&rig, 100, 1, 64, 200);
     cr_assert (asked (&rig, &one));
     accepted (&rig, &one);
-    pxi_report report = {one.riding[0].key, PXI_MS, 3}; /* subtasks below it */
+    pxi_report report = {
+        .key = one.riding[0].key, .run_ns = PXI_MS, .progress = 3}; /* subtasks below it */
     pxi_message ack = from (11, PXI_HANDSHAKE_ACK);
     ack.ack.number = 1;
     ack.ack.reports = &report;
@@ -1113,7 +1114,7 @@ static uint64_t redone_at_ns (struct rig *rig, uint64_t duration_ns, bool answer
         step (rig, (pxi_event){.kind = PXI_EV_TICK});
         if (did (rig, PXI_DO_RUN))
             return rig->now_ns;
-        pxi_report report = {{70, 1}, PXI_SECOND, 0};
+        pxi_report report = {.key = {70, 1}, .run_ns = PXI_SECOND};
         pxi_message ack = from (11, PXI_HANDSHAKE_ACK);
         if (!sent (rig, PXI_HANDSHAKE) || !answers)
             continue;

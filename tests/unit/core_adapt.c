@@ -102,6 +102,6 @@ Test (overhead, is_the_time_away_beyond_the_run_time)
     hear (&rig, result_from (THEM, &returned));
     const pxi_overhead found = pxi_core_overhead (rig.core, (pxi_job_id){ME, 1});
     cr_assert_eq (found.scheduling_ns, 3 * PXI_MS);
-    cr_assert_eq (found.duplicate_ns, 0);
+    cr_assert_eq (found.below_ns, 0);
     rig_free (&rig);
 }

@@ -19,6 +19,7 @@
 #include "agent/failover/failover.h"
 #include "agent/mail.h"
 #include "agent/process/executors.h"
+#include "agent/process/spare_text.h"
 #include "agent/process/unsettled.h"
 #include "agent/root.h"
 #include "agent/state.h"
@@ -175,8 +176,36 @@ pxi_bytes *pxi_printing_last (const pxi_agent_job *job)
 
 /* ---- while the job is here ------------------------------------------------------------------- */
 
+/* Send the text of an adopted result, which travels alone in its message, and only once. */
+static void send_spare_text (pxi_agent *agent, const pxi_action *send, const pxi_returned *result)
+{
+    pxi_spare_text *text = pxi_spare_text_find (agent, result->blob);
+    const pxi_seen *seen = text ? pxi_mail_seen (agent, send->message.to) : NULL;
+    pxi_output_batch *batch = seen ? malloc (sizeof *batch) : NULL;
+    if (!batch)
+        return;
+    pxi_outputs copy;
+    pxi_outputs_item *items[PXI_OUTPUT_BATCH_MAX];
+    pxi_outputs_init (&copy, UINT64_MAX);
+    PXI_LIST_EACH_OF (const pxi_outputs_item, item, in_outputs, &text->outputs.items) {
+        pxi_output piece = item->piece;
+        piece.key = text->prints_once ? result->key : (pxi_key){0};
+        pxi_outputs_add (&copy, &piece);
+    }
+    while (!pxi_outputs_is_empty (&copy)) {
+        *batch = (pxi_output_batch){.job = text->job};
+        fill (&copy, batch, items);
+        pxi_tell (agent, &send->address, seen->link, PXI_OUTPUT, 0, pxi_output_encode (batch));
+        for (uint32_t i = 0; i < batch->n; i++)
+            free (items[i]);
+    }
+    free (batch);
+}
+
 void pxi_printing_sends (pxi_agent *agent, const pxi_action *action)
 {
+    if (action->message.kind == PXI_RESULT)
+        send_spare_text (agent, action, action->message.result.results);
     if (!agent->n_printing || action->message.kind != PXI_RESULT)
         return;
     PXI_LIST_EACH_OF (pxi_agent_job, job, in_agent, &agent->all_jobs) {
@@ -306,10 +335,13 @@ static void keep (pxi_agent *agent, pxi_agent_job *job, uint64_t worker, pxi_out
 void pxi_printing_of_run (pxi_agent *agent, pxi_job_id id, uint64_t run_id, const pxi_output *piece)
 {
     pxi_agent_job *job = pxi_jobs_find (agent, id);
-    const pxi_agent_run *run =
-        job && job->prints_once ? pxi_map_pointer (&agent->runs, run_id) : NULL;
-    bool is_attempt = run && !run->root;
+    pxi_agent_run *run = job ? pxi_map_pointer (&agent->runs, run_id) : NULL;
+    bool is_attempt = run && !run->root && job->prints_once;
     pxi_output named = *piece;
+    named.key = (pxi_key){0};
+    named.master = 0;
+    if (run)
+        pxi_spare_text_add (agent, run, &named);
     named.key = is_attempt ? run->attempt.key : (pxi_key){0};
     named.master = is_attempt ? run->master : 0;
     if (is_attempt && !run->master)
@@ -332,6 +364,16 @@ void pxi_printing_settle (pxi_agent *agent, pxi_agent_executor *executor, const 
     if (executor->job && executor->job->unsettled)
         use (agent, executor->job, outcome->subtask,
              outcome->kind == PXI_DO_COMPLETE ? outcome->peer : 0, outcome->run);
+}
+
+void pxi_printing_adopted (pxi_agent *agent, const pxi_action *complete)
+{
+    const pxi_spare_text *text = pxi_spare_text_find (agent, complete->blob);
+    if (!text)
+        return;
+    PXI_LIST_EACH_OF (const pxi_outputs_item, item, in_outputs, &text->outputs.items)
+        pxi_printing_of_run (agent, text->job, complete->run, &item->piece);
+    pxi_spare_text_forget (agent, complete->blob);
 }
 
 bool pxi_printing_is_direct (const pxi_agent_run *run)

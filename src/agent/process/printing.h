@@ -18,6 +18,8 @@ bool pxi_printing_is_behind (pxi_agent *agent, pxi_job_id id);
 /* A subtask is complete or given back: pass on the text of the attempt whose result is used. */
 void pxi_printing_settle (pxi_agent *agent, pxi_agent_executor *executor,
                           const pxi_action *outcome);
+/* A subtask is complete. If it has adopted a result of this peer, pass on the text of that. */
+void pxi_printing_adopted (pxi_agent *agent, const pxi_action *complete);
 /* Return whether the run is a retry inside a program that prints each line once. Its text cannot be taken back. */
 bool pxi_printing_is_direct (const pxi_agent_run *run);
 /* If a remote attempt that has printed wins against such a retry, let the retry finish and print in its place. Return

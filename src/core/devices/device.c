@@ -19,6 +19,7 @@
 #include "core/lease.h"
 #include "core/members/news.h"
 #include "core/place.h"
+#include "core/sent.h"
 #include "core/state.h"
 #include "core/straggler.h"
 #include "core/worker.h"
@@ -620,7 +621,7 @@ static void offer (pxi_core *core, pxi_peer *from, const pxi_probe_message *prob
         pxi_worker_busy (core, from, probe, false, BUSY_MAX_NS);
         return;
     }
-    pxi_worker_flush (core);
+    pxi_sent_flush (core);
     pxi_message *message = SEND (core, from, PXI_OFFER,
                                  .offer = {.probe = probe->id,
                                            .job = probe->job,

@@ -16,9 +16,13 @@
 #include "core/members/handshake.h"
 #include "core/members/patience.h"
 #include "core/members/view.h"
+#include "core/orphans/orphans.h"
 #include "core/place.h"
 #include "core/requests/requests.h"
+#include "core/sent.h"
 #include "core/state.h"
+#include "core/straggler.h"
+#include "core/subtree.h"
 #include "core/worker.h"
 
 enum {
@@ -59,7 +63,13 @@ static void send_handshake (pxi_core *core, pxi_peer *peer, bool checks)
             break;
         if (checks && !attempt->handshake)
             attempt->handshake = peer->sequence;
-        keys[message->n_keys++] = (pxi_key){attempt->subtask->id, attempt->number};
+        pxi_key *key = &keys[message->n_keys++];
+        if (pxi_subtree_is_duplicate (attempt)) {
+            if (key != &keys[message->n_duplicates])
+                *key = keys[message->n_duplicates];
+            key = &keys[message->n_duplicates++];
+        }
+        *key = (pxi_key){attempt->subtask->id, attempt->number};
     }
     message->keys = keys;
     pxi_patience_offer (core, peer, message);
@@ -196,10 +206,10 @@ void pxi_handshake_better (pxi_core *core, const pxi_event *event)
                        pxi_max (core->now_ns, next_ns));
 }
 
-static bool listed (const pxi_handshake_message *message, pxi_key key)
+static bool listed (const pxi_key *keys, uint32_t n, pxi_key key)
 {
-    for (uint32_t i = 0; i < message->n_keys; i++) {
-        if (pxi_same_key (message->keys[i], key))
+    for (uint32_t i = 0; i < n; i++) {
+        if (pxi_same_key (keys[i], key))
             return true;
     }
     return false;
@@ -213,12 +223,12 @@ static void abandon_unlisted (pxi_core *core, pxi_peer *master,
     if (message->n_keys == PXI_KEYS_MAX)
         return;
     PXI_LIST_EACH_OF_SAFE (pxi_run, run, at_master, &master->runs) {
-        bool settled = core->now_ns - run->started_ns > pxi_detection_step_ns (core, master);
-        if (settled && !run->stopped && !listed (message, run->spec.key) &&
+        bool settled = core->now_ns - run->attached_ns > pxi_detection_step_ns (core, master);
+        if (settled && !run->stopped && !listed (message->keys, message->n_keys, run->spec.key) &&
             !PXI_MUTANT (UNLISTED_RUNS_ON)) {
             SAY (core, "%s no longer wants s%llu.%u -> abandoned", pxi_core_name (master),
                  SAY_KEY (run->spec.key));
-            pxi_worker_stop (core, run);
+            pxi_worker_let_go (core, run, false);
         }
     }
 }
@@ -233,17 +243,16 @@ void pxi_handshake_came (pxi_core *core, pxi_peer *master, const pxi_handshake_m
     pxi_report *reports = pxi_core_scratch (core, n_most * sizeof *reports);
     if (!reports)
         return;
-    PXI_LIST_EACH_OF (const pxi_run, run, at_master, &master->runs) {
-        const uint64_t run_ns = pxi_above (core->now_ns - run->started_ns,
-                                           run->job->slots.suspended_ns - run->suspended_ns);
+    PXI_LIST_EACH_OF (pxi_run, run, at_master, &master->runs) {
+        run->tree.is_duplicate = listed (message->keys, message->n_duplicates, run->spec.key);
         if (n < n_most && !run->stopped)
-            reports[n++] = (pxi_report){run->spec.key, pxi_max (run_ns, 1),
-                                        run->progress + run->job->away.moved};
+            reports[n++] = pxi_subtree_report (core, run);
     }
     for (uint32_t i = 0; i < message->n_keys && n < n_most; i++) {
-        if (pxi_worker_resend (core, master, message->keys[i]))
-            reports[n++] = (pxi_report){message->keys[i], 0, 0};
+        if (pxi_sent_again (core, master, message->keys[i]))
+            reports[n++] = (pxi_report){.key = message->keys[i]};
     }
+    n = pxi_orphans_report (core, master, reports, n, n_most);
     SEND (core, master, PXI_HANDSHAKE_ACK,
           .ack = {.number = message->number, .reports = reports, .n_reports = n});
 }
@@ -265,15 +274,12 @@ static void confirm (pxi_core *core, pxi_attempt_state *attempt, const pxi_repor
     attempt->missing = 0;
     attempt->confirmed = true;
     attempt->returns = !report->run_ns;
+    attempt->waits = report->waits;
     if (report->run_ns)
         attempt->runs_ns = core->now_ns;
     attempt->subtask->job->heard_of = true;
-    if (report->progress > attempt->progress) {
-        attempt->subtask->job->away.moved += report->progress - attempt->progress;
-        attempt->progress = report->progress;
-        attempt->progressed_ns = core->now_ns;
-        attempt->subtask->job->nests = true;
-    }
+    attempt->spent_ns = pxi_max (attempt->spent_ns, report->spent_ns);
+    attempt->family = report->family ? report->family : attempt->family;
 }
 
 void pxi_handshake_receipt (pxi_core *core, const pxi_peer *master,
@@ -321,7 +327,8 @@ void pxi_handshake_answered (pxi_core *core, pxi_peer *worker, const pxi_ack_mes
         const pxi_report *report = report_of (message, attempt);
         if (report) {
             confirm (core, attempt, report);
-            pxi_branch_limit (core, attempt, report->run_ns);
+            if (!pxi_branch_limit (core, attempt, report->run_ns))
+                pxi_straggler_reported (core, attempt, report);
             continue;
         }
         if (core->sending_ns && attempt->sent_ns >= core->sending_ns &&

@@ -50,6 +50,8 @@ void pxi_virtual_hand_over (pxi_virtual *executor, vsubtask *subtask, pxi_taken 
                     .once = pxi_workload_is_once (executor->config.tree, &input.node)},
     };
     pxi_workload_request (executor->config.tree, &input.node, &taken->attempt.request);
+    if (branch->owner->run->is_remote)
+        taken->attempt.name = pxi_virtual_name (executor, subtask);
     if (input.node.is_sized) {
         taken->attempt.resources = pxi_workload_resources (executor->config.tree, &input.node);
         subtask->stated = taken->attempt.resources;

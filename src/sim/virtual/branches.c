@@ -125,11 +125,12 @@ void pxi_virtual_branch_open (pxi_virtual *executor, struct frame *frame)
         pxi_list_init (&subtask->in_away);
         pxi_list_add_last (&branch->waiting, &subtask->in_waiting);
     }
-    if (frame->subtask)
+    if (frame->subtask || frame->run->is_remote)
         pxi_virtual_tell_nests (executor);
     n -= pxi_virtual_ask (executor, branch);
-    pxi_virtual_count_waiting (executor, branch,
-                               (int32_t)(n - pxi_virtual_hand_data (executor, branch)));
+    n -= pxi_virtual_hand_data (executor, branch);
+    n -= pxi_virtual_adopt (executor, branch);
+    pxi_virtual_count_waiting (executor, branch, (int32_t)n);
     executor->hint = branch;
 }
 
@@ -226,7 +227,7 @@ void pxi_virtual_deliver (pxi_virtual *executor, vsubtask *subtask, uint64_t has
     run->done++;
     pxi_virtual_tell_progress (executor, run);
     bool enough = branch->owner->shape.first_only && subtask->index == 0;
-    if (enough || branch->n_done == branch->n_subtasks)
+    if (branch->owner->phase != BESIDE && (enough || branch->n_done == branch->n_subtasks))
         pxi_virtual_branch_joined (executor, branch);
 }
 

@@ -67,6 +67,7 @@ void pxi_virtual_hand_to_core (pxi_virtual *executor, vsubtask *subtask)
                 subtask->n_named * sizeof *named);
     pxi_list_remove (&subtask->in_waiting);
     pxi_virtual_hand_over (executor, subtask, taken);
+    taken->adopts = !pxi_virtual_waits_in_core (executor, subtask);
     pxi_virtual_notice (executor,
                         (pxi_event){.kind = PXI_EV_HANDED, .taken = taken, .data = named});
 }

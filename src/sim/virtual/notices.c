@@ -86,8 +86,10 @@ void pxi_virtual_tell_progress (pxi_virtual *executor, vrun *run)
         run->finished)
         return;
     run->reported_ns = pxi_virtual_now_ns (executor);
-    pxi_virtual_notice (
-        executor, (pxi_event){.kind = PXI_EV_PROGRESS, .run = run->id, .progress = run->done});
+    pxi_virtual_notice (executor, (pxi_event){.kind = PXI_EV_PROGRESS,
+                                              .run = run->id,
+                                              .progress = run->done,
+                                              .run_ns = run->slot_ns});
 }
 
 uint32_t pxi_virtual_result_size (const pxi_virtual *executor)

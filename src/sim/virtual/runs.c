@@ -15,6 +15,7 @@ void pxi_virtual_free_runs_over (pxi_virtual *executor)
         if (run->n_executing)
             continue;
         pxi_list_remove (&run->in_runs);
+        free (run->orphans);
         free (run);
     }
 }
@@ -39,13 +40,15 @@ void pxi_virtual_run_finished (pxi_virtual *executor, vrun *run, pxi_result resu
     pxi_request_name name;
     bool known = result == PXI_RESULT_OK && !payload->made.unsure &&
                  pxi_workload_request (executor->config.tree, &run->node, &name);
-    uint64_t run_ns = run->started_ns ? pxi_virtual_now_ns (executor) - run->started_ns : 0;
+    const bool has_spare = run->has_spare && result == PXI_RESULT_OK && !payload->made.lost;
     pxi_virtual_notice (
         executor,
         (pxi_event){.kind = PXI_EV_FINISHED,
                     .run = run->id,
                     .result = result,
-                    .run_ns = run_ns,
+                    .run_ns = run->slot_ns,
+                    .spare =
+                        has_spare ? executor->port->blob_new (executor->port->context, payload) : 0,
                     .blob = blob,
                     .flag = result == PXI_RESULT_OK && run->node.stays && executor->config.names,
                     .copy = known ? executor->port->blob_new (executor->port->context, payload) : 0,
@@ -76,19 +79,25 @@ static bool has_shared (const pxi_virtual *executor, const pxi_node *node, uint6
     return shared && pxi_same_shared (&shared->shared, &node->shared);
 }
 
-void pxi_virtual_run (pxi_virtual *executor, uint64_t id, uint64_t blob, uint64_t shared_blob)
+void pxi_virtual_run (pxi_virtual *executor, const pxi_action *action)
 {
-    const pxi_payload *input = executor->port->blob (executor->port->context, blob);
+    const uint64_t id = action->run;
+    const pxi_payload *input = executor->port->blob (executor->port->context, action->attempt.blob);
     if (!input || pxi_virtual_run_find (executor, id)) {
         BROKEN (executor, "run %llu: %s", (unsigned long long)id,
                 input ? "started twice" : "its input is not here");
         return;
     }
-    if (!has_shared (executor, &input->node, shared_blob))
+    if (!has_shared (executor, &input->node, action->attempt.shared_blob))
         BROKEN (executor, "run %llu begins without its shared input", (unsigned long long)id);
     vrun *run = pxi_sim_zeroed (1, sizeof *run);
     run->id = id;
     run->node = input->node;
+    run->is_remote = !action->root;
+    run->has_spare = action->peer && action->attempt.family;
+    run->orphans = pxi_sim_zeroed (action->orphans.n + 1, sizeof *run->orphans);
+    for (uint32_t i = 0; i < action->orphans.n; i++)
+        run->orphans[run->n_orphans++] = action->orphans.items[i].key;
     pxi_list_add_last (&executor->runs, &run->in_runs);
     pxi_list_add_last (&executor->new_runs, &run->in_new);
     executor->n_runs++;

@@ -72,16 +72,22 @@ struct vbranch {
 
 typedef struct vrun {
     pxi_list in_runs, in_new;
-    uint64_t id, started_ns;
+    uint64_t id;
     struct frame *root;
     bool stopped, finished;
     bool cyclic;          /* as in pxi_payload */
     uint32_t n_executing; /* frames in a burst: the run is freed after the last */
     uint64_t done, reported_ns;
+    uint64_t slot_ns;  /* of its own tasks */
+    bool is_remote;    /* it is no root of a job */
+    bool has_spare;    /* the core wants a second handle of its result */
+    uint64_t *orphans; /* keys of those that are not adopted yet */
+    uint32_t n_orphans;
     pxi_node node;
 } vrun;
 
-typedef enum phase { BEFORE, BETWEEN, AFTER } phase;
+/* BESIDE: its branch is open, and it computes before it joins. */
+typedef enum phase { BEFORE, BESIDE, BETWEEN, AFTER } phase;
 
 struct frame { /* a started task */
     pxi_burst burst;
@@ -101,6 +107,7 @@ struct frame { /* a started task */
     pxi_made made;
     bool evaluates; /* a request, and has not ended */
     uint64_t hash, started_ns;
+    uint64_t began_ns; /* of its present burst */
 };
 
 struct pxi_virtual {
@@ -203,6 +210,12 @@ void pxi_virtual_tell_read (pxi_virtual *executor, struct frame *frame, bool rea
 void pxi_virtual_close_staying (pxi_virtual *executor, struct frame *frame);
 /* Give up the results of the round before the one that has just ended. */
 void pxi_virtual_replace_round (pxi_virtual *executor, struct frame *frame);
+
+/* ---- orphans.c ------------------------------------------------------------------------------- */
+
+pxi_request_name pxi_virtual_name (const pxi_virtual *executor, const vsubtask *subtask);
+/* Hand over the subtasks of a new branch that an orphan stands for. Return how many there are. */
+uint32_t pxi_virtual_adopt (pxi_virtual *executor, vbranch *branch);
 
 /* ---- ranges.c -------------------------------------------------------------------------------- */
 

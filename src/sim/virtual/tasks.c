@@ -111,10 +111,32 @@ static bool may_have_begun (const pxi_virtual *executor, const struct frame *fra
            frame->run->id == executor->again;
 }
 
+static void fork_subtasks (pxi_virtual *executor, struct frame *frame)
+{
+    pxi_virtual_branch_open (executor, frame);
+    if (!frame->shape.beside_ns)
+        return;
+    frame->phase = BESIDE;
+    executor->hint = NULL;
+    pxi_virtual_execute (executor, frame);
+}
+
+static void join_subtasks (pxi_virtual *executor, struct frame *frame)
+{
+    frame->phase = BETWEEN;
+    executor->hint = frame->branch;
+    if (frame->branch->n_done == frame->branch->n_subtasks)
+        pxi_virtual_branch_joined (executor, frame->branch);
+}
+
 static void phase_end (pxi_virtual *executor, struct frame *frame)
 {
     if (frame->cancelled) {
         pxi_virtual_frame_free (frame);
+        return;
+    }
+    if (frame->phase == BESIDE) {
+        join_subtasks (executor, frame);
         return;
     }
     bool branches = frame->phase == BETWEEN || (frame->phase == BEFORE && frame->shape.n_rounds);
@@ -124,7 +146,7 @@ static void phase_end (pxi_virtual *executor, struct frame *frame)
     } else if (branches && executor->config.tree->kind == PXI_TREE_RANGE)
         pxi_virtual_range_open (executor, frame);
     else if (branches)
-        pxi_virtual_branch_open (executor, frame);
+        fork_subtasks (executor, frame);
     else
         pxi_virtual_task_finished (executor, frame);
 }
@@ -142,7 +164,6 @@ static struct frame *start_run (pxi_virtual *executor)
 {
     vrun *run = PXI_LIST_ENTRY (pxi_list_first (&executor->new_runs), vrun, in_new);
     pxi_virtual_take_up (executor, run);
-    run->started_ns = pxi_virtual_now_ns (executor);
     run->root = frame_new (executor, run, NULL, &run->node);
     return run->root;
 }
@@ -179,6 +200,7 @@ static struct frame *pick (pxi_virtual *executor, bool continuing)
 static void take_slot (pxi_virtual *executor, struct frame *frame)
 {
     frame->executing = true;
+    frame->began_ns = pxi_virtual_now_ns (executor);
     frame->run->n_executing++;
     executor->n_executing++;
     pxi_list_add_last (&executor->executing, &frame->in_executing);
@@ -201,9 +223,10 @@ void pxi_virtual_execute (pxi_virtual *executor, struct frame *frame)
     }
     if (frame->phase == BEFORE)
         pxi_virtual_evaluation (executor, frame, PXI_EVALUATION_BEGUN);
-    uint64_t length_ns = frame->phase == BEFORE  ? frame->shape.before_ns
-                         : frame->phase == AFTER ? frame->shape.after_ns
-                                                 : 0;
+    uint64_t length_ns = frame->phase == BEFORE   ? frame->shape.before_ns
+                         : frame->phase == BESIDE ? frame->shape.beside_ns
+                         : frame->phase == AFTER  ? frame->shape.after_ns
+                                                  : 0;
     if (!length_ns) {
         phase_end (executor, frame);
         return;
@@ -214,7 +237,7 @@ void pxi_virtual_execute (pxi_virtual *executor, struct frame *frame)
                             ? pxi_workload_resources (executor->config.tree, &frame->node).cpus
                             : 0;
     frame->burst.length_ns = length_ns;
-    frame->burst.work = pxi_mix64 (frame->node.state + frame->node.begin + (frame->phase == AFTER));
+    frame->burst.work = pxi_mix64 (frame->node.state + frame->node.begin + frame->phase);
     executor->port->burst (context, &frame->burst);
 }
 
@@ -239,6 +262,7 @@ void pxi_virtual_settle (pxi_virtual *executor, bool continuing)
 void pxi_virtual_burst_over (pxi_virtual *executor, struct frame *frame)
 {
     frame->executing = false;
+    frame->run->slot_ns += pxi_virtual_now_ns (executor) - frame->began_ns;
     pxi_list_remove (&frame->in_executing);
     executor->n_executing--;
     frame->run->n_executing--;
@@ -249,6 +273,8 @@ void pxi_virtual_burst_end (pxi_virtual *executor, pxi_burst *burst)
     struct frame *frame = PXI_LIST_ENTRY (burst, struct frame, burst);
     vrun *run = frame->run;
     pxi_virtual_burst_over (executor, frame);
+    if (frame->phase == BESIDE)
+        pxi_virtual_tell_progress (executor, run);
     phase_end (executor, frame);
     if (run->stopped && !run->finished && !run->n_executing)
         pxi_virtual_run_stopped (executor, run);

@@ -110,7 +110,7 @@ pxi_virtual *pxi_virtual_new (const pxi_virtual_config *config);
 void pxi_virtual_free (pxi_virtual **executor_p);
 
 /* Commands, as in exec/port.h. */
-void pxi_virtual_run (pxi_virtual *executor, uint64_t run, uint64_t blob, uint64_t shared_blob);
+void pxi_virtual_run (pxi_virtual *executor, const pxi_action *action);
 /* Before this run: its subtasks may have to run at other peers, and a root that has run before opens no branch whose
  * subtasks start at most once. `keeps`: it is the root of a job with copies, and the core keeps results of its
  * subtasks; if the root is repeated, the core is asked for them first. */
