@@ -287,15 +287,69 @@ Test (limits, each_idle_slot_has_one_cause)
          {{1, 99, 99, 9, 90, 0, false, {.slots[PX_IDLE_SUBMITTER] = 1, .n_saturated = 1}}}},
     };
     EACH_CASE (at, cases) {
-        const timeline run = {at->moments, 3, at->work_s, at->scheduling_s, at->duplicate_s};
-        const timeline base = {&(moment){at->base_s, 99, 99, 1, 98, 0, false, NO_CAUSE}, 1, 0, 0,
-                               0};
+        const timeline run = {.moments = at->moments,
+                              .n = 3,
+                              .work_s = at->work_s,
+                              .scheduling_s = at->scheduling_s,
+                              .duplicate_s = at->duplicate_s};
+        const timeline base = {.moments = &(moment){at->base_s, 99, 99, 1, 98, 0, false, NO_CAUSE},
+                               .n = 1};
         const losses found = limits_divide (&run, 10, &base, 1);
         double sum = 0;
         for (limit of = LIMIT_SERIAL; of < LIMITS; of++)
             sum += found.shares[of];
         cr_expect_eq (limits_largest (&found, 0), at->largest, "%s", at->what);
         cr_expect_float_eq (sum, at->share, 1e-9, "%s: %g", at->what, sum);
+    }
+}
+
+/* Ten slots are busy for a second. On one slot, the program takes four seconds for 100 subtasks. */
+Test (limits, extra_work_is_told_from_slower_and_repeated_tasks)
+{
+    static const struct {
+        const char *what;
+        double base_work_s, work_s, duplicate_s;
+        uint64_t n_subtasks, waiting;
+        bool repeats_nothing;
+        double extra, slower, last_task;
+    } cases[] = {
+        {"cancelled subtasks that no total contains", 4, 4, 0, 0, 9, false, 0.6, 0, 0},
+        {"cancelled subtasks as duplicate work", 4, 4, 6, 100, 9, false, 0.6, 0, 0},
+        {"the same while no subtask waits", 4, 4, 6, 100, 0, true, 0.6, 0, 0},
+        {"repeated stragglers", 4, 4, 6, 100, 0, false, 0, 0, 0.6},
+        {"subtasks that one slot prunes", 4, 10, 0, 250, 9, true, 0.6, 0, 0},
+        {"slower tasks", 4, 10, 0, 100, 9, true, 0, 0.6, 0},
+        {"slower tasks of a library without counts", 4, 10, 0, 0, 9, false, 0, 0.6, 0},
+        {"a search on slow hosts", 4, 9, 1, 125, 9, true, 0.2, 0.4, 0},
+        {"smaller chunks on slow hosts", 4, 10, 0, 1000, 9, true, 0, 0.6, 0},
+        {"a loop whose local items no job counts", 0, 3, 0, 100, 9, true, 0, 0.6, 0},
+    };
+    EACH_CASE (at, cases) {
+        const timeline base = {.moments = &(moment){.s = 4, .open = 10, .running = 1, .waiting = 9},
+                               .n = 1,
+                               .work_s = at->base_work_s,
+                               .n_subtasks = at->n_subtasks && at->base_work_s > 0 ? 100 : 0};
+        moment busy = {.s = 1, .open = 10 + at->waiting, .running = 10, .waiting = at->waiting};
+        const timeline run = {
+            &busy, 1, at->work_s, 0, at->duplicate_s, at->n_subtasks, at->repeats_nothing};
+        const losses found = limits_divide (&run, 10, &base, 1);
+        cr_expect_float_eq (found.shares[LIMIT_EXTRA_WORK], at->extra, 1e-9, "%s", at->what);
+        cr_expect_float_eq (found.shares[LIMIT_SLOWER_TASKS], at->slower, 1e-9, "%s", at->what);
+        cr_expect_float_eq (found.shares[LIMIT_LAST_TASK], at->last_task, 1e-9, "%s", at->what);
+    }
+}
+
+Test (limits, descendants_of_cancelled_subtasks_are_not_other_work)
+{
+    moment alone = {.s = 1, .open = 10, .running = 1, .waiting = 9};
+    moment busy = {
+        .s = 1, .open = 11, .running = 2, .waiting = 9, .idle = CAUSE (PX_IDLE_BUSY, 8, 0)};
+    const timeline base = {.moments = &alone, .n = 1, .work_s = 1};
+    static const double reported_s[] = {0, 9};
+    EACH_CASE (at, reported_s) {
+        const timeline run = {.moments = &busy, .n = 1, .work_s = 1, .duplicate_s = *at};
+        cr_expect_float_eq (limits_divide (&run, 10, &base, 1).shares[LIMIT_EXTRA_WORK], 0.9, 1e-9,
+                            "%g", *at);
     }
 }
 
@@ -373,6 +427,23 @@ Test (records, samples_of_several_sources_add_up)
     cr_expect (read.n_processes == 1 && read.processes[0] == 77);
     cr_expect_float_eq (read.timeline.scheduling_s, 2, 1e-9);
     records_fini (&read);
+}
+
+Test (records, jobs_may_count_their_subtasks_and_repeated_attempts)
+{
+    static const struct {
+        const char *text;
+        uint64_t n_subtasks;
+        bool repeats_nothing;
+    } cases[] = {{"job 1 2 3\n", 0, false},
+                 {"job 1 2 3 40 0\njob 1 2 3 2 0 a-later-field\n", 42, true},
+                 {"job 1 2 3 40 1\njob 1 2 3 2 0\n", 42, false}};
+    EACH_CASE (at, cases) {
+        records read = read_text (at->text);
+        cr_expect_eq (read.timeline.n_subtasks, at->n_subtasks, "%s", at->text);
+        cr_expect_eq (read.timeline.repeats_nothing, at->repeats_nothing, "%s", at->text);
+        records_fini (&read);
+    }
 }
 
 Test (records, data_waits_while_any_source_says_so)

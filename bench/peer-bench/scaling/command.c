@@ -73,6 +73,7 @@ static const option_table table = {
         "  LAST TASK      while the last tasks finish\n"
         "  SLOWER         because the same tasks take longer than in the first row\n"
         "These columns appear only if their cause occurs:\n"
+        "  EXTRA WORK     on subtasks that are cancelled, or that the first row does not need\n"
         "  OTHER WORK     because other jobs or programs use the hosts, or owners pause them\n"
         "  BRANCH NUMBER  because a branch number limits the subtasks that run remotely at once\n"
         "  RESOURCES      because tasks request more CPUs, memory or GPUs than are left\n"

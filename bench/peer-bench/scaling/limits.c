@@ -9,7 +9,10 @@
  * Busy slots are lost too: to transfers while they wait for bytes, to the last task while they repeat a straggler, and
  * to slower tasks as far as the same work takes longer than in the base run. A command waits for its files inside its
  * run time, which no peer can tell from computing. So slower tasks count as transfers while bulk data flows, or
- * waits for a link. While the submitter is saturated, busy slots wait for it rather than for transfers. */
+ * waits for a link. While the submitter is saturated, busy slots wait for it rather than for transfers.
+ *
+ * A search does other work on more hosts: subtasks that are cancelled once it has a solution, and subtasks that the
+ * base run has pruned or never reached. That is extra work. Only the remaining growth of busy time is a slowdown. */
 #include "peer-bench/scaling/limits.h"
 
 #include <math.h>
@@ -19,16 +22,20 @@
 #define GOOD_EFFICIENCY 0.895 /* which is printed as 90 % */
 #define HIDDEN_RATIO 10
 #define HIDDEN_BYTES_MIN 1000000
+/* Subtasks that are so many times shorter are smaller parts of the same work. */
+#define SPLIT_RATIO 2
 #define WINDOW_S 0.1
 #define BULK_BYTES_PER_S 5e5 /* more than messages about tasks usually take */
 
 /* Slot seconds. */
 typedef struct account {
     double lost[LIMITS];
-    double busy;      /* by subtasks, with their overhead */
-    double roots;     /* by roots in the serial part */
-    double stalled;   /* by subtasks that only wait */
-    double saturated; /* while the submitter is saturated; at the end, as a share of `busy` */
+    double busy;       /* by subtasks, with their overhead */
+    double roots;      /* by roots in the serial part */
+    double stalled;    /* by subtasks that only wait */
+    double in_tail;    /* of all slots, while no subtask waits for one */
+    double unreported; /* by subtasks that no total of a job contains */
+    double saturated;  /* while the submitter is saturated; at the end, as a share of `busy` */
     double elapsed_s, serial_s;
     double first_s, last_s; /* when the first subtask began, and the last one ended */
 } account;
@@ -55,6 +62,7 @@ static void charge (account *to, const moment *at, double slots, double peak)
     const double unfed = waits ? 0 : fmin (fmax (slots - peak, 0), rest);
     to->busy += busy * at->s;
     to->stalled += stalled * at->s;
+    to->in_tail += at->waiting ? 0 : slots * at->s;
     to->saturated += at->idle.n_saturated ? busy * at->s : 0;
     to->lost[waits ? LIMIT_TRANSFERS : LIMIT_LAST_TASK] += (rest - unfed) * at->s;
     to->lost[LIMIT_FEW_TASKS] += unfed * at->s;
@@ -65,7 +73,8 @@ static void charge (account *to, const moment *at, double slots, double peak)
 static void add_unseen (account *to, const timeline *run)
 {
     const double all = run->work_s + run->scheduling_s + run->duplicate_s;
-    const double unseen = fmax (all - to->roots - to->busy - to->stalled, 0);
+    const double seen = to->roots + to->busy + to->stalled, unseen = fmax (all - seen, 0);
+    to->unreported = fmax (seen - all, 0);
     const double as_other = fmin (unseen, to->lost[LIMIT_OTHER_WORK]);
     to->lost[LIMIT_OTHER_WORK] -= as_other;
     double idle = 0;
@@ -104,7 +113,10 @@ static account account_of (const timeline *run, double slots)
     sum.saturated = sum.busy > 0 ? sum.saturated / sum.busy : 0;
     sum.lost[LIMIT_SUBMITTER] += sum.saturated * seen * run->scheduling_s;
     sum.lost[LIMIT_TRANSFERS] += (1 - sum.saturated) * seen * run->scheduling_s;
-    sum.lost[LIMIT_LAST_TASK] += seen * run->duplicate_s;
+    /* A straggler is repeated only on a slot that has nothing else to do. Other unused attempts were cancelled. */
+    const double repeated = run->repeats_nothing ? 0 : fmin (run->duplicate_s, sum.in_tail);
+    sum.lost[LIMIT_LAST_TASK] += seen * repeated;
+    sum.lost[LIMIT_EXTRA_WORK] += seen * (run->duplicate_s - repeated);
     sum.busy -= seen * overhead;
     return sum;
 }
@@ -127,16 +139,43 @@ static double busy_in_bulk (const timeline *run)
     return sum;
 }
 
+/* Return the slot seconds of cancelled subtasks that the jobs do not report as duplicate work, as older libraries do
+ * not. The totals of some programs, such as those with parallel loops, are incomplete in the base run, too. */
+static double cancelled_s (const account *now, const account *before)
+{
+    const bool is_complete = before->unreported < SMALL_SHARE * before->busy;
+    return is_complete && now->unreported >= SMALL_SHARE * now->busy ? now->unreported : 0;
+}
+
+/* Return the slot seconds that the run's additional subtasks would have taken in the base run. */
+static double additional_s (const timeline *run, const timeline *base)
+{
+    if (!base->n_subtasks || run->n_subtasks <= base->n_subtasks)
+        return 0;
+    const double each_s = base->work_s / (double)base->n_subtasks;
+    const bool is_split = SPLIT_RATIO * run->work_s < each_s * (double)run->n_subtasks;
+    return is_split ? 0 : each_s * (double)(run->n_subtasks - base->n_subtasks);
+}
+
 losses limits_divide (const timeline *run, uint32_t slots, const timeline *base,
                       uint32_t base_slots)
 {
     account now = account_of (run, slots);
     const account before = account_of (base, base_slots);
-    const double slower = fmax (now.busy - before.busy, 0);
+    const double growth = fmax (now.busy - before.busy, 0);
+    const double cancelled = cancelled_s (&now, &before);
+    const double extra = fmin (growth, cancelled + additional_s (run, base));
+    const double slower = growth - extra;
     const double fetching = fmin (slower, busy_in_bulk (run));
     now.lost[LIMIT_SUBMITTER] += now.saturated * fetching;
     now.lost[LIMIT_TRANSFERS] += (1 - now.saturated) * fetching;
     now.lost[LIMIT_SLOWER_TASKS] = slower - fetching;
+    now.lost[LIMIT_EXTRA_WORK] += extra;
+    /* No total contains their descendants either, which therefore look like other work. */
+    if (cancelled > 0) {
+        now.lost[LIMIT_EXTRA_WORK] += now.lost[LIMIT_OTHER_WORK];
+        now.lost[LIMIT_OTHER_WORK] = 0;
+    }
     losses found = {.serial_s = now.serial_s, .outer_s = now.first_s + now.elapsed_s - now.last_s};
     for (limit of = LIMIT_SERIAL; of < LIMITS && now.elapsed_s > 0; of++)
         found.shares[of] = now.lost[of] / (slots * now.elapsed_s);

@@ -22,6 +22,8 @@ typedef struct timeline {
     moment *moments;
     size_t n;
     double work_s, scheduling_s, duplicate_s; /* slot times of all its jobs */
+    uint64_t n_subtasks;  /* subtasks whose results its jobs have received; 0 = unknown */
+    bool repeats_nothing; /* all its jobs report that no attempt was repeated */
 } timeline;
 
 typedef enum limit {
@@ -30,6 +32,7 @@ typedef enum limit {
     LIMIT_FEW_TASKS,
     LIMIT_LAST_TASK,
     LIMIT_SLOWER_TASKS,
+    LIMIT_EXTRA_WORK,
     /* The causes from PX_IDLE_BUSY on, in their order. */
     LIMIT_OTHER_WORK,
     LIMIT_BRANCH_NUMBER,

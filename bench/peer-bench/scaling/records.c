@@ -23,6 +23,7 @@ typedef struct reader {
     size_t n_sources;
     moment now; /* sums over the sources */
     uint64_t now_ns, ended_ns;
+    bool may_have_repeated; /* a job has repeated an attempt, or does not say */
 } reader;
 
 /* Return an array of n items with room for one more, which is zeroed. Its room doubles at each power of two. */
@@ -136,8 +137,13 @@ static void take_idle (reader *by, const uint64_t *numbers, char *rest)
     }
 }
 
+/* Older libraries do not write the counts of subtasks and of repeated attempts. */
 static void take_job (reader *by, const uint64_t *numbers, char *rest)
 {
+    char *end;
+    by->to->timeline.n_subtasks += strtoull (rest, &rest, 10);
+    by->may_have_repeated |= strtoull (rest, &end, 10) > 0 || end == rest;
+    by->to->timeline.repeats_nothing = !by->may_have_repeated;
     by->to->has_tasks = true;
     by->to->timeline.work_s += (double)numbers[0] / 1e9;
     by->to->timeline.scheduling_s += (double)numbers[1] / 1e9;

@@ -29,6 +29,7 @@ static const struct {
     [LIMIT_FEW_TASKS] = {"too_few_tasks", "FEW TASKS", "a shortage of tasks", NULL},
     [LIMIT_LAST_TASK] = {"last_task", "LAST TASK", "waiting for the last task", NULL},
     [LIMIT_SLOWER_TASKS] = {"slower_tasks", "SLOWER", "a slowdown of its tasks", NULL},
+    [LIMIT_EXTRA_WORK] = {"extra_work", "EXTRA WORK", "extra work", NULL},
     [LIMIT_OTHER_WORK] = {"other_work", "OTHER WORK", "other work on the hosts",
                           "'peer-top' shows who uses the hosts. Measure again when they are idle."},
     [LIMIT_BRANCH_NUMBER] = {"branch_number", "BRANCH NUMBER", "its branch number",
@@ -105,7 +106,7 @@ const char *results_explain (const member *unable)
 /* The rarer causes get a column only if they occur. */
 static bool has_column (const results *of, limit cause)
 {
-    bool occurs = cause < LIMIT_OTHER_WORK;
+    bool occurs = cause < LIMIT_EXTRA_WORK;
     EACH_STEP (at, of)
         occurs |= at->losses.shares[cause] >= COLUMN_SHARE_MIN;
     return occurs;
@@ -207,7 +208,18 @@ static void print_advice (const results *of, limit largest)
             "database or\ndisk, fewer workers may be faster: 'peer-tune -- PROGRAM' finds how "
             "many. "
             "Otherwise the added slots\nare slower or share CPUs, or workers start slowly: "
-            "'peer-bench cluster' shows slow hosts.\n");
+            "'peer-bench cluster' shows slow hosts.\n"
+            "A task that prunes with px_best () also takes longer if it gets a good bound late.\n");
+        break;
+    case LIMIT_EXTRA_WORK:
+        printf ("More hosts run subtasks that the table's first row does not need: they are "
+                "cancelled, or\n"
+                "an earlier result would have pruned them. This is usual for a search. Try the "
+                "likeliest\n"
+                "candidates first, and hand them out in that order, in small subtasks. Give "
+                "px_best () a\n"
+                "good first bound, and call it and px_task_cancelled () often. Otherwise, use "
+                "fewer hosts.\n");
         break;
     default:
         printf ("Slots are idle, because %s.\n%s\n", pxi_idle_explain (limits_cause (largest)),
@@ -249,7 +261,12 @@ static void print_notes (const results *of)
     bool is_noisy = false;
     EACH_STEP (at, of) {
         is_noisy |= at->high_s - at->low_s > NOISY_SPREAD * at->median_s;
-        if (at->n_used < at->hosts.n_hosts)
+        /* A host whose subtasks were all cancelled has run tasks, too. */
+        if (at->n_used < at->hosts.n_hosts &&
+            at->losses.shares[LIMIT_EXTRA_WORK] >= COLUMN_SHARE_MIN)
+            printf ("Note: the program used the results of only %u of %u hosts.\n", at->n_used,
+                    at->hosts.n_hosts);
+        else if (at->n_used < at->hosts.n_hosts)
             printf ("Note: only %u of %u hosts ran tasks. The others were not needed, or busy.\n",
                     at->n_used, at->hosts.n_hosts);
     }

@@ -115,7 +115,7 @@ def test_each_kind_of_program_is_measured(site, build, kind):
     assert found['uses_this_host'] and step['peers'] == [] and step['speedup'] == step['efficiency'] == 1
     assert step['lost'].keys() == {'serial', 'transfers', 'too_few_tasks', 'last_task', 'slower_tasks', 'other_work',
                                    'branch_number', 'requested_resources', 'learned_needs', 'options', 'fetching',
-                                   'submitter'}
+                                   'submitter', 'extra_work'}
     assert not harness.dispatchers()
 
 

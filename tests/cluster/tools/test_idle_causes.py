@@ -177,3 +177,11 @@ def test_full_slots_get_no_cause(lab):
     lab.add('one', '--slots', SLOTS)
     done = lab.bench('--hosts', 1, '--repeats', 1, '--', *commands(n=3 * SLOTS, argument=0.7))
     assert done.returncode == 0 and 'Slots are idle, because' not in done.stdout, done
+
+
+@pytest.mark.parametrize('kind', ['cancel'])
+def test_a_search_does_extra_work(lab, kind):
+    for name in 'one', 'two', 'three':
+        lab.add(name)
+    said = assert_named(lab, 'extra_work', lab.program(), kind, '--px-slots', 1, options=('--hosts', 4))
+    assert 'limited by extra work' in said and 'Try the likeliest' in said, said
