@@ -31,6 +31,7 @@ if get_option('examples') and has_cpp
     'queens-split': ['../examples/queens/kernel.c', 'speedup/queens_split.c'],
     'nbody': ['../examples/nbody/kernel.c', 'speedup/nbody.c'],
     'relax': ['speedup/relax.c'],
+    'trees': ['speedup/trees.c'],
   }
     bench_speedup += executable('speedup-' + name, sources, '../examples/common/example.c',
       include_directories: examples_inc, c_args: [examples_args, '-falign-functions=64'], dependencies: [peerexec_dep, m_dep])

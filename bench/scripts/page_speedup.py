@@ -8,10 +8,12 @@ from typing import Any
 
 from page_render import count_runs, median, ratio, span
 
-OURS, SPLIT, LOCAL = 'peerexec', 'fixed split', 'local'
+OURS, SPLIT, LOCAL, KILLED = 'peerexec', 'fixed split', 'local', 'peerexec with killed hosts'
 BYTES_STEPS, BYTES_MB, SLOWDOWN = 16, 8, 10  # of bench/speedup/relax.c, and of the hosts
 TITLES = {'tree': ('Task tree', '{:,} queens'), 'loop': ('Loop', '{:,} rows'), 'steps': ('Time steps', '{:,} steps'),
           'bytes': ('16 steps that change 8 MB', '{:,} rounds')}
+SHAPES = {'list': 'List', 'comb': 'Comb', 'lopsided': 'Lopsided tree', 'unbalanced': 'Unbalanced tree',
+          'deep': 'Deep search'}
 COMMANDS = {'import': '**Import** of scikit-learn', 'xz': '**xz**, {} files', 'build': '**Build**, {} sources',
             'search': '**Grid search**, {} fits'}
 RIVALS = {'xz': 'TaskVine', 'build': 'distcc', 'search': 'Dask'}
@@ -29,7 +31,11 @@ def workloads_in(sections: dict[str, Any]) -> dict[str, Any]:
 
 
 def programs_in(results: dict[str, Any]) -> dict[str, Any]:
-    return {name: result for name, result in results.items() if name not in COMMANDS}
+    return {name: result for name, result in results.items() if name in TITLES}
+
+
+def shapes_in(results: dict[str, Any]) -> dict[str, Any]:
+    return {name: results[name] for name in SHAPES if name in results}
 
 
 def commands_in(results: dict[str, Any]) -> dict[str, Any]:
@@ -65,6 +71,23 @@ def table(results: dict[str, Any]) -> str:
         title, size = TITLES[name]
         lines.append(f'| **{title}**, {size.format(result["size"])}, {count_runs(result["repeats"])}' + ' |' * 9)
         lines += [row(result, n_hosts) for n_hosts in result['hosts']]
+    return '\n'.join(lines)
+
+
+def shape_table(results: dict[str, Any]) -> str:
+    """Return a row for each irregular tree, and one more for its runs in which hosts were killed."""
+    lines = ['| tree | hosts | peerexec | range | compared with | time | ratio | work / serial work |',
+             '|---|--:|--:|--:|---' + '|--:' * 3 + '|']
+    for name, result in results.items():
+        n_hosts, figures = result['hosts'][-1], result['figures']
+        for system, other, label in (OURS, SPLIT, SPLIT), (KILLED, OURS, 'no faults'):
+            if not (ours := figures.get(f'seconds|{system}|{n_hosts}')):
+                continue
+            theirs, killed = figures[f'seconds|{other}|{n_hosts}'], figures.get(f'killed|{system}|{n_hosts}')
+            cells = [f'**{SHAPES[name]}**, {result["size"]:,} leaves, {count_runs(result["repeats"])}',
+                     f'{n_hosts}, {min(killed)} killed' if killed else str(n_hosts), median(ours, 's'), span(ours),
+                     label, median(theirs, 's'), ratio(ours, theirs), median(figures[f'work|{system}|{n_hosts}'], '')]
+            lines.append(f'| {" | ".join(cells)} |')
     return '\n'.join(lines)
 
 
@@ -134,8 +157,8 @@ def command_table(results: dict[str, Any]) -> str:
 
 
 def tables(results: dict[str, Any]) -> str:
-    return '\n\n'.join(form(own) for form, own in ((table, programs_in(results)), (command_table, commands_in(results)))
-                       if own)
+    forms = (table, programs_in(results)), (shape_table, shapes_in(results)), (command_table, commands_in(results))
+    return '\n\n'.join(form(own) for form, own in forms if own)
 
 
 def panel(name: str, result: dict[str, Any], left: int) -> list[str]:

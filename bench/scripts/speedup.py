@@ -11,8 +11,11 @@ Runs on few hosts go side by side, as long as their quotas leave a fifth of each
 The programs are a task tree, a loop and time steps. In the fixed split, each of N hosts runs the serial program on 1/N
 of the work, without any communication. Every answer of peerexec is compared with that of the serial program.
 
-The command workloads run only on the largest number of hosts. In "import", every worker imports scikit-learn from the
-submitter's environment, beside one worker alone and a local import. "xz" compresses files with peer-run and with
+The irregular trees run only on the largest number of hosts, and count how often their leaves are computed. The deep
+search runs once more while three workers are killed, after a quarter, a half and three quarters of its leaves.
+
+The command workloads also run only on the largest number of hosts. In "import", every worker imports scikit-learn from
+the submitter's environment, beside one worker alone and a local import. "xz" compresses files with peer-run and with
 TaskVine. "build" compiles C sources with make, through peer-sh and through distcc. "search" is a grid search of
 scikit-learn on warm workers, through our joblib backend and through Dask's.
 
@@ -36,7 +39,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from typing import Any, NamedTuple
 
 import page_section
@@ -44,11 +47,12 @@ import page_speedup
 import speedup_commands
 import speedup_plans
 import spread
-from page_speedup import COMMANDS, OURS, SPLIT
+from page_speedup import COMMANDS, KILLED, OURS, SHAPES, SPLIT
 from speedup_hosts import HOSTS_PER_CPU, Host, Place, Point, harness, make_places, start_workers
 from speedup_plans import Plan
 
 GATE = 'sh', '-c', 'echo && read -r _ && exec "$@"', 'sh'  # entering a host is not part of the measured time
+N_KILLED = 3
 QUEENS_GROWTH = 6.5  # the work of a board, divided by that of the next smaller one
 
 
@@ -64,8 +68,10 @@ WORKLOADS = {
     'loop': Workload('bench/speedup-render', 'bench/speedup-render', 1024, True),
     'steps': Workload('bench/speedup-nbody', 'bench/speedup-nbody', 32, False),
     'bytes': Workload('bench/speedup-relax', 'bench/speedup-relax', 200, False),
+    **{name: Workload(f'bench/speedup-trees {name}', f'bench/speedup-trees {name}', size, True)
+       for name in SHAPES for size in [11264 if name == 'deep' else 1024]},
 }
-BY_DEFAULT = 'tree', 'loop', 'steps', *COMMANDS
+BY_DEFAULT = 'tree', 'loop', 'steps', *SHAPES, *COMMANDS
 
 
 def answer_in(output: str) -> int:
@@ -74,9 +80,10 @@ def answer_in(output: str) -> int:
 
 # ---- one run, in namespaces of its own ----
 
-def time_commands(hosts: list[Host], commands: list[list[Any]]) -> dict[str, Any]:
-    """Start the commands at once, on the first hosts. Return the time until all have ended, their answers, and the
-    traffic of the first host and of the median other one."""
+def time_commands(hosts: list[Host], commands: list[list[Any]],
+                  meanwhile: Callable[[Any], dict[str, Any]] = lambda process: {}) -> dict[str, Any]:
+    """Start the commands at once, on the first hosts, and call `meanwhile` with the first process. Return its figures,
+    the time until all have ended, their answers, and the traffic of the first host and of the median other one."""
     processes = [harness.start(*GATE, *command, host=host, env=host.environment, stdin=subprocess.PIPE,
                                stdout=subprocess.PIPE) for host, command in zip(hosts, commands)]
     for host, process in zip(hosts, processes):
@@ -85,26 +92,42 @@ def time_commands(hosts: list[Host], commands: list[list[Any]]) -> dict[str, Any
     before, began = [spread.counted(host.network) for host in hosts], time.monotonic()
     for process in processes:
         print(file=process.stdin, flush=True)
+    figures = meanwhile(processes[0])
     outputs = [process.communicate()[0] for process in processes]
     took_s, after = time.monotonic() - began, [spread.counted(host.network) for host in hosts]
     for command, process in zip(commands, processes):
         if process.returncode:
             sys.exit(f'{command[0]} has exited with code {process.returncode}')
     received = [new[0] - old[0] for old, new in zip(before[1:], after[1:])]
-    return {'answers': [answer_in(output) for output in outputs], 'seconds': took_s,
+    return {'answers': [answer_in(output) for output in outputs], 'seconds': took_s, **figures,
             'sent_mb': (after[0][1] - before[0][1]) / 1e6, 'received_mb': statistics.median(received or [0]) / 1e6}
+
+
+def kill_workers(hosts: list[Host], counter: pathlib.Path, n_leaves: int, program: Any) -> dict[str, Any]:
+    """Kill the last hosts one by one, at equal steps of the program's progress."""
+    n_killed = 0
+    while n_killed < min(N_KILLED, len(hosts) - 1) and program.poll() is None:
+        if counter.stat().st_size * (N_KILLED + 1) >= n_leaves * (n_killed + 1):
+            n_killed += 1
+            hosts[-n_killed].kill()
+        time.sleep(0.01)
+    return {'killed': n_killed}
 
 
 def run_program(build: pathlib.Path, scratch: pathlib.Path, point: Point, places: list[Place]) -> dict[str, Any]:
     workload, lan = WORKLOADS[point.workload], harness.Lan()
     (home := scratch / 'home').mkdir()
     hosts = [Host(lan, place, home) for place in places]
+    os.chdir(scratch)
+    (counter := scratch / 'leaves').touch()  # see bench/speedup/trees.c
+    program, *words = (workload.serial if point.system == SPLIT else workload.parallel).split()
+    command = [build / program, *words, point.size]
     if point.system == SPLIT:
-        return time_commands(hosts, [[build / workload.serial, point.size, part, len(hosts)]
-                                     for part in range(len(hosts))])
-    program, *words = workload.parallel.split()
-    join = start_workers(build, scratch, hosts[1:], '--px-')
-    return time_commands(hosts, [[build / program, *words, point.size, '--px-slots', 1, *join]])
+        return time_commands(hosts, [[*command, part, len(hosts)] for part in range(len(hosts))])
+    command += ['--px-slots', 1, *start_workers(build, scratch, hosts[1:], '--px-')]
+    result = time_commands(hosts, [command], lambda process: kill_workers(hosts, counter, point.size, process)
+                           if point.system == KILLED else {})
+    return result | ({'work': counter.stat().st_size / point.size} if point.workload in SHAPES else {})
 
 
 def run_inside(build: pathlib.Path, scratch: str, point: list[Any], places: list[Any], plan: Any) -> dict[str, Any]:
@@ -189,12 +212,14 @@ def run_all(options: argparse.Namespace, scratch: str, points: list[Point],
 
 
 def check_answers(build: pathlib.Path, results: list[tuple[Point, dict[str, Any]]], limit_s: float) -> None:
-    """Compare the answers of one workload with that of the serial program, which is the fixed split on one host."""
+    """Compare the answers of one workload with that of the serial program, which is the fixed split on one host.
+    The irregular trees have no such run, and the parts of their fixed split add up to that answer."""
     workload, size = WORKLOADS[results[0][0].workload], results[0][0].size
-    serial = [result['answers'][0] for point, result in results if (point.system, point.n_hosts) == (SPLIT, 1)] or \
+    serial = [sum(result['answers']) for point, result in results
+              if point.system == SPLIT and (point.n_hosts == 1 or point.workload in SHAPES)] or \
         [answer_in(harness.run(build / workload.serial, size, 0, 1, check=True, timeout_s=limit_s).stdout)]
     for point, result in results:
-        if (point.system == OURS or workload.parts_add_up) and sum(result['answers']) != serial[0]:
+        if (point.system != SPLIT or workload.parts_add_up) and sum(result['answers']) != serial[0]:
             sys.exit(f'speedup.py: {point}: the answer is {sum(result["answers"])}, but that of the serial program is '
                      f'{serial[0]}')
 
@@ -207,7 +232,8 @@ def scaled_size(name: str, scale: float) -> int:
 def summary(result: dict[str, Any]) -> str:
     load = '; the submitter sends {sent_mb:.1f} MB, receives {submitter_received_mb:.1f} MB, uses {cpu_s:.2f} s of CPU'
     busy = '; the hosts are {busy:.0%} busy with fits of {fit_s:.3f} s'
-    return ('{seconds:.1f} s' + load * ('cpu_s' in result) + busy * ('busy' in result)).format(**result)
+    return ('{seconds:.1f} s' + load * ('cpu_s' in result) + busy * ('busy' in result) +
+            ', {work:.2f} times the serial work' * ('work' in result)).format(**result)
 
 
 def figures_of(results: list[tuple[Point, dict[str, Any]]]) -> dict[str, list[float]]:
@@ -224,7 +250,9 @@ def measure(options: argparse.Namespace, scratch: str) -> dict[str, Any]:
     plans = speedup_plans.prepare(options, pathlib.Path(scratch))
     # The long runs on few hosts come first, so that the short ones fill the hosts that they leave.
     points = [Point(name, scaled_size(name, options.scale), system, n_hosts) for _ in range(options.repeats)
-              for n_hosts in options.hosts for name in options.only if name in WORKLOADS for system in (SPLIT, OURS)]
+              for n_hosts in options.hosts for name in options.only if name in WORKLOADS
+              if name not in SHAPES or n_hosts == options.hosts[-1]
+              for system in [SPLIT, OURS] + [KILLED] * (name == 'deep' and n_hosts > 1)]
     points += [point for plan in plans.values() for point in plan.points] * options.repeats
     results = []
     with contextlib.closing(run_all(options, scratch, points, plans)) as runs:

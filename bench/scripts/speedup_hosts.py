@@ -6,6 +6,7 @@ import contextlib
 import os
 import pathlib
 import shlex
+import signal
 import sys
 from collections.abc import Sequence
 from typing import Any, NamedTuple
@@ -42,6 +43,7 @@ class Host:
     def __init__(self, lan: Any, place: Place, home: pathlib.Path, hidden: Sequence[object] | None = None) -> None:
         """`hidden` lists the directories that each process of the host finds empty; by default, only the home."""
         self.network, self.group = lan.host(), place.group
+        self.daemon: Any = None
         self.name, self.address = f'host{self.network.number}', self.network.address
         temporary = shlex.quote(str(home / 'tmp'))
         masked = harness.Masked(self.network, *([home] if hidden is None else hidden), '/dev/shm', CGROUPS,
@@ -63,6 +65,11 @@ class Host:
                 pathlib.Path(self.group, 'cgroup.procs').write_text(str(pid))
             for child in harness.children_of(pid):
                 self.slow_down(child)
+
+    def kill(self) -> None:
+        """Kill the daemon and its executors."""
+        pid = self.daemon.process.pid
+        harness.signal_all([pid, *harness.descendants_of(pid)], signal.SIGKILL)
 
     def speed_up(self) -> list[int]:
         """Take all processes out of the host's quota, and return them."""
@@ -87,6 +94,7 @@ def start_workers(build: pathlib.Path, scratch: pathlib.Path, hosts: list[Host],
             sys.exit(f'peerd did not start: {peers[-1].log.read_text()}')
     harness.wait_for(lambda: len(harness.top(build, peers[0].address, '--key', key, host=hosts[0])) == len(hosts))
     for host, peer in zip(hosts, peers):
+        host.daemon = peer
         host.slow_down(peer.process.pid)
     return [f'{prefix}key', key, f'{prefix}join', peers[0].address]
 

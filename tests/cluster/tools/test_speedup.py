@@ -78,6 +78,27 @@ def test_every_program_runs_with_peerexec_and_as_a_fixed_split(build, scratch):
             {f'seconds|{system}|{n}' for system in ('peerexec', 'fixed split') for n in (1, 2)}
 
 
+def test_every_irregular_tree_counts_its_work_and_the_search_survives_killed_hosts(build, scratch):
+    shapes = 'list', 'comb', 'lopsided', 'unbalanced', 'deep'
+    done = speedup(build, '--hosts', '1,5', '--repeats', 1, '--scale', 0.02, *(f'--only={name}' for name in shapes),
+                   '--full-speed', '--json', scratch / 'results')
+    assert done.returncode == 0, done.stderr
+    results = json.loads((scratch / 'results').read_text())
+    for name in shapes:
+        assert results[name]['figures']['work|peerexec|5'][0] >= 1
+    assert results['deep']['figures']['killed|peerexec with killed hosts|5'] == [3]
+    assert len(done.stdout.splitlines()) == 2 + len(shapes) + 1 and '| 5, 3 killed |' in done.stdout
+
+
+def test_a_wrong_answer_of_an_irregular_tree_ends_the_benchmark(build, scratch):
+    (scratch / 'bench').mkdir()
+    (scratch / 'tools').symlink_to(build / 'tools')
+    (scratch / 'bench/speedup-trees').write_text('#!/bin/sh\necho checksum 7\n')
+    (scratch / 'bench/speedup-trees').chmod(0o755)
+    done = speedup(scratch, *TINY, '--full-speed', '--only', 'comb')
+    assert done.returncode == 1 and 'the answer is 7, but that of the serial program is 14' in done.stderr
+
+
 def test_a_wrong_answer_ends_the_benchmark(build, scratch):
     (scratch / 'bench').mkdir()
     for name in 'tools', 'bench/speedup-queens-split':
