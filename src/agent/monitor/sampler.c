@@ -205,9 +205,11 @@ void pxi_sampler_end_root (pxi_agent *agent, pxi_root *root)
     note_job (agent, sampler, root);
     record_peers (agent, sampler);
     record_sample (agent, sampler);
+    const pxi_agent_job *job = pxi_jobs_find (agent, root->id);
     pthread_mutex_lock (&root->lock);
-    dprintf (sampler->fd, "job %" PRIu64 " %" PRIu64 " %" PRIu64 "\n", root->progress.work_ns,
-             root->progress.scheduling_ns, root->progress.duplicate_ns);
+    dprintf (sampler->fd, "job %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 "\n",
+             root->progress.work_ns, root->progress.scheduling_ns, root->progress.duplicate_ns,
+             root->progress.subtasks_done, job ? job->redone : root->progress.redone);
     for (size_t i = 0; i < root->chain.n_shares; i++) {
         const px_job_share *share = &root->chain.shares[i];
         if (share->peer_id != agent->id ||

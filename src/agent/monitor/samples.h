@@ -11,7 +11,8 @@
  *     sending SOURCE FLAG           1 = from its last sample on, bulk data waits for a link; 0 = no longer
  *     idle SOURCE STALLED SATURATED SLOTS...
  *                                   from its last sample on, the pxi_idle of its jobs (core/idle.h)
- *     job WORK SCHEDULING DUPLICATE the slot times of a job that has ended, as in px_job_progress
+ *     job WORK SCHEDULING DUPLICATE DONE REDONE
+ *                                   the slot times and counts of a job that has ended, as in px_job_progress
  *     worked NAME                   a peer whose results that job has used
  *     unused CAUSE NAME WHY         a px_bystander of that job */
 #ifndef PXI_AGENT_MONITOR_SAMPLES_H

@@ -179,7 +179,7 @@ def test_full_slots_get_no_cause(lab):
     assert done.returncode == 0 and 'Slots are idle, because' not in done.stdout, done
 
 
-@pytest.mark.parametrize('kind', ['cancel'])
+@pytest.mark.parametrize('kind', ['cancel', 'prune'])
 def test_a_search_does_extra_work(lab, kind):
     for name in 'one', 'two', 'three':
         lab.add(name)
