@@ -582,7 +582,7 @@ static void lost (pxi_core *core, pxi_attempt_state *attempt, const pxi_returned
 /* The worker may only stand still. When it goes on, it would send out the whole subtree again. */
 void pxi_branch_lost (pxi_core *core, pxi_attempt_state *attempt)
 {
-    if (attempt->peer && attempt->peer->unresponsive && attempt->subtask->job->nests)
+    if (attempt->peer && attempt->peer->unresponsive && pxi_subtree_family (core, attempt))
         cancel_at_peer (core, attempt);
     lost (core, attempt, &(pxi_returned){0});
 }

@@ -250,9 +250,8 @@ uint32_t pxi_core_away (const pxi_core *core, pxi_away_look *looks, uint32_t max
 /* Slot time of the attempts of a job, in ns. */
 typedef struct pxi_overhead {
     uint64_t scheduling_ns; /* remote slots that waited for an input, or for a result to be sent */
-    uint64_t
-        below_ns; /* all attempts below its root, at any peer, used or not; 0 = that is elsewhere */
-    uint64_t n_lost; /* number of attempts that were lost */
+    uint64_t below_ns; /* all attempts below its root, used or not; 0 = the root is elsewhere */
+    uint64_t n_lost;   /* number of attempts that were lost */
 } pxi_overhead;
 
 /* Return the overhead of the attempts that this peer has sent for the job so far. */

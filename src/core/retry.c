@@ -126,8 +126,8 @@ static bool waits (pxi_core *core, pxi_subtask *subtask)
     bool is_patient = core->now_ns < subtask->retry_until_ns;
     /* While the job's other subtasks take the slots of peers, one will become free. */
     if (subtask->may_return)
-        return core->n_responsive && (is_patient || (answers && subtask->job->away.n_attempts) ||
-                                      waits_for_slot (core, subtask));
+        return (is_patient && (core->n_responsive || subtask->job->unfit_here)) ||
+               (answers && subtask->job->away.n_attempts) || waits_for_slot (core, subtask);
     if (is_patient && has_other_peer (core, subtask))
         return true;
     if (!answers || may_try_here (core, subtask)) /* a silent peer may answer again */

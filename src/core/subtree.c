@@ -7,6 +7,8 @@
  * Invariant: an attempt is in the list of run->tree.attempts exactly if its `above` is that run. */
 #include "core/subtree.h"
 
+#include "core/straggler.h"
+
 static pxi_run *run_of (const pxi_core *core, uint64_t id)
 {
     return pxi_map_pointer (&core->runs, id);
@@ -91,12 +93,20 @@ static uint64_t family_below (const pxi_peer_record *master, pxi_job_id job, pxi
     return 1 | pxi_mix64 (key.subtask ^ pxi_mix64 (key.attempt ^ sender));
 }
 
+/* Before the first report or result, that is not known. */
+static bool may_have_subtasks (const pxi_attempt_state *attempt)
+{
+    const pxi_job *job = attempt->subtask->job;
+    return job->nests || (attempt->subtask->state == SUBTASK_AWAY && !attempt->runs_ns &&
+                          !job->straggler->n_samples);
+}
+
 uint64_t pxi_subtree_family (const pxi_core *core, const pxi_attempt_state *attempt)
 {
     const pxi_subtask *subtask = attempt->subtask;
     if (!attempt->peer || subtask->first || !may_adopt_when_repeated (&subtask->spec))
         return 0;
-    if (attempt->family || attempt->adopts || !subtask->job->nests)
+    if (attempt->family || attempt->adopts || !may_have_subtasks (attempt))
         return attempt->family;
     return family_below (&core->self, subtask->job->id, (pxi_key){subtask->id, attempt->number});
 }

@@ -243,9 +243,8 @@ typedef struct pxi_note_surplus {
 
 /* If fewer came than were asked for, this counts as SURPLUS 0 told, except for a device. */
 typedef struct pxi_note_taken {
-    uint64_t
-        token;  /* 0 = nobody has asked: one subtask that has data or resources, or that adopts */
-    uint32_t n; /* subtasks handed over; may be 0 */
+    uint64_t token;     /* 0 = nobody has asked: one subtask with data, resources or an orphan */
+    uint32_t n;         /* subtasks handed over; may be 0 */
     uint32_t n_waiting; /* about how many still wait; after too few, only for other peers */
     pxi_taken *items;   /* job and module of each attempt are filled by the receiver */
     pxi_bytes **inputs; /* items[i].attempt.blob is the place of its input here */

@@ -98,6 +98,16 @@ static bool held_one_of (const pxi_custody *custody, const pxi_message *message,
     return false;
 }
 
+/* A subtask without attempts may be given back by a timer of the same step. */
+static bool had_attempt (const pxi_custody *custody, uint64_t subtask)
+{
+    for (uint32_t i = 0; i < custody->n_before; i++) {
+        if (custody->before[i].key.subtask == subtask)
+            return true;
+    }
+    return false;
+}
+
 static void check_result (pxi_sim_peer *peer, const pxi_message *message,
                           const pxi_returned *returned, const pxi_actions *actions)
 {
@@ -112,21 +122,22 @@ static void check_result (pxi_sim_peer *peer, const pxi_message *message,
         return;
     for (uint32_t i = 0; i < actions->n; i++) {
         const pxi_action *action = &actions->items[i];
-        bool outcome =
-            (action->kind == PXI_DO_COMPLETE && !action->root) || action->kind == PXI_DO_GIVE_BACK;
+        bool outcome = (action->kind == PXI_DO_COMPLETE && !action->root) ||
+                       (action->kind == PXI_DO_GIVE_BACK && had_attempt (custody, action->subtask));
         if (outcome && action->subtask == returned->key.subtask)
             pxi_check_broken (peer, "result: of s%llu.%u, which w%llu does not have",
                               (ull)returned->key.subtask, returned->key.attempt, (ull)from);
     }
 }
 
-static bool is_there_for (pxi_sim_peer *peer, uint64_t run, uint64_t master)
+/* The new incarnation may have adopted the run, under another key. */
+static bool is_unchanged (pxi_sim_peer *peer, const pxi_run_look *before)
 {
     pxi_run_look *looks = peer->world->run_looks;
     uint32_t n = pxi_core_runs (peer->core, looks, SIM_LOOKS_MAX);
     for (uint32_t i = 0; i < n && i < SIM_LOOKS_MAX; i++) {
-        if (looks[i].run == run)
-            return looks[i].master == master;
+        if (looks[i].run == before->run)
+            return looks[i].master == before->master && pxi_same_key (looks[i].key, before->key);
     }
     return false;
 }
@@ -143,7 +154,7 @@ static void check_restarted (pxi_sim_peer *peer, uint64_t from)
     }
     for (uint32_t i = 0; i < custody->n_runs && i < SIM_LOOKS_MAX; i++) {
         const pxi_run_look *look = &custody->runs[i];
-        if (look->master == from && is_there_for (peer, look->run, from))
+        if (look->master == from && is_unchanged (peer, look))
             pxi_check_broken (peer, "restarted: s%llu.%u runs on for a former w%llu",
                               (ull)look->key.subtask, look->key.attempt, (ull)from);
     }

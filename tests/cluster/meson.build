@@ -297,6 +297,13 @@ endif
 test('cluster-relay', pytest, args: files('commands/test_relay.py'), protocol: 'tap', suite: 'cluster',
   timeout: 600, depends: [cluster_fixture_needs, cluster_broadcasts])
 
+# ---- trees that lose a host ----
+if has_cpp
+  cluster_subtrees = executable('subtrees', 'programs/subtrees.cpp', dependencies: peerexec_dep, override_options: 'optimization=1')
+  test('cluster-trees', pytest, args: files('failover/test_trees.py'), protocol: 'tap', suite: 'cluster',
+    timeout: 400, depends: [cluster_fixture_needs, cluster_subtrees])
+endif
+
 # ---- transports ----
 test('cluster-transport', pytest, args: files('network/test_transport.py'), protocol: 'tap', suite: 'cluster',
   timeout: 400, depends: [peerd, peer_cc, peer_jobs, peer_run, peer_top, peer_tune, peer_up, px_command, px_exec, px_program])

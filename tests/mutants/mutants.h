@@ -11,9 +11,9 @@
     with large files; DATA_...: of those with results that stay; USERS_...: of those with several users; MIX_...:
     of those whose users need different resources; TREES_...: of those with trees of forks), seed of a world that is red without it, what is taken away */
 #define PX_MUTANTS(X)                                                                              \
-    X (TREES_WAITING_LATE, 1, "an attempt that waits for its subtasks is not late")                \
-    X (TREES_RESULT_NOT_KEPT, 1, "a worker keeps results in case their master is lost")            \
-    X (TREES_ORPHAN_STOPPED, 1, "a run outlives its master, so that it can be adopted")            \
+    X (TREES_WAITING_LATE, 20, "an attempt that waits for its subtasks is not late")               \
+    X (TREES_RESULT_NOT_KEPT, 17, "a worker keeps results in case their master is lost")           \
+    X (TREES_ORPHAN_STOPPED, 5, "a run outlives its master, so that it can be adopted")            \
     X (FORMER_SENDER, 31, "messages of a former self are dropped")                                 \
     X (FORMER_RECEIVER, 20, "messages for a former self are dropped")                              \
     X (RESTART_IGNORED, 1, "a restart ends what was shared with the former self")                  \
@@ -26,11 +26,11 @@
     X (RESULT_OF_FORMER_ATTEMPT, 43, "a result counts for its own attempt only")                   \
     X (RESULT_OF_WRONG_PEER, 62, "a result counts from the peer that has the attempt only")        \
     X (NUMBER_IGNORED, 1, "the branch number caps the remote subtasks of a branch")                \
-    X (BUDGET_IGNORED, 72, "speculation stays within its budget")                                  \
+    X (BUDGET_IGNORED, 13, "speculation stays within its budget")                                  \
     X (BATCH_UNCOUNTED, 75, "each subtask of a batch counts as a worker of its branch")            \
     X (BATCH_BY_ITS_FIRST, 75, "what comes in a batch starts or goes back, each of it")            \
     X (CRASHES_FOREVER, 19, "what crashed PXI_CRASHES_MAX times is not tried again")               \
-    X (CRASHERS_FORGOTTEN, 110, "what crashed a peer PXI_CRASHES_MAX times is not started there")  \
+    X (CRASHERS_FORGOTTEN, 153, "what crashed a peer PXI_CRASHES_MAX times is not started there")  \
     X (CANCEL_NOT_SENT, 1, "what is no longer wanted is cancelled")                                \
     X (STOP_NOT_TOLD, 1, "a run that is stopped is told to the executor")                          \
     X (NEVER_ABANDONS, 24, "a worker abandons a silent master's attempts")                         \
@@ -57,7 +57,7 @@
     X (PROCESSOR_IGNORED, 7, "results of different kinds of processors are not compared")          \
     X (REQUEST_CYCLES_KEPT, 16, "a job fails if its requests wait for each other")                 \
     X (HEIR_NEVER, 18, "an heir goes on with the job of a lost peer")                              \
-    X (HEIR_FOREVER, 115, "a lost heir is replaced")                                               \
+    X (HEIR_FOREVER, 157, "a lost heir is replaced")                                               \
     X (HEIR_KNOWS_NOTHING, 9, "heirs get what has ended")                                          \
     X (HEIR_TWICE, 86, "of two roots one stops")                                                   \
     X (HEIR_UNSYNCED, 1, "an heir with a journal confirms what is on disk")                        \

@@ -56,6 +56,9 @@ struct story {
         .leaf = {PXI_LAW_CONSTANT, time}, .inner = {PXI_LAW_CONSTANT, 20 * PXI_MS},                \
         .size_min = 64, .size_max = 64, __VA_ARGS__                                                \
     }
+#define FORKS(n, time, first)                                                                      \
+    TREE (2, time, 64, .kind = PXI_TREE_FORK, .work_ns = (n) * (time), .leaf_ns = time,            \
+          .first_percent = first, .computes_beside = true)
 #define NUMBERED(n, time, number) TREE (n, time, 64, .n_numbers = 1, .numbers = {number})
 #define AT(ms) (START_NS + (ms)*PXI_MS)
 #define UPGRADE(which, ms, down_ms)                                                                \
@@ -214,6 +217,35 @@ static const struct story stories[] = {
      .jobs = {{.peer = 0, .at_ns = AT (0), .tree = LOOP (2, 800 * PXI_MS)}},
      .faults =
          {{.kind = PXI_FAULT_CRASH, .at_ns = AT (200), .peer = 1, .duration_ns = 300 * PXI_MS}}},
+    {.name = "list",
+     .what = "Each task forks the rest, computes and waits: however long it waits, it is not late.",
+     .slots = {1, 1, 1},
+     .jobs = {{.peer = 0, .at_ns = AT (0), .tree = FORKS (9, 800 * PXI_MS, 100)}},
+     .speculation = true,
+     .volunteers = true},
+    {.name = "adopted",
+     .what = "A master in a tree crashes: the next attempt adopts what other peers have of it.",
+     .slots = {1, 1, 1, 1},
+     .jobs = {{.peer = 0, .at_ns = AT (0), .tree = FORKS (4, 5000 * PXI_MS, 100)}},
+     .faults = {{.kind = PXI_FAULT_CRASH, .at_ns = AT (1500), .peer = 2}},
+     .volunteers = true},
+    {.name = "adopted-paused",
+     .what = "That master only stands still: its subtasks answer both it and its duplicate.",
+     .slots = {1, 1, 1, 1},
+     .jobs = {{.peer = 0, .at_ns = AT (0), .tree = FORKS (8, 2000 * PXI_MS, 100)}},
+     .faults =
+         {{.kind = PXI_FAULT_PAUSE, .at_ns = AT (1900), .peer = 2, .duration_ns = 1900 * PXI_MS}},
+     .speculation = true,
+     .volunteers = true},
+    {.name = "not-adopted",
+     .what = "A master crashes with its own master, so nobody adopts the orphan: its worker "
+             "becomes free.",
+     .slots = {1, 1, 1},
+     .jobs = {{.peer = 0, .at_ns = AT (0), .tree = FORKS (4, 60 * PXI_SECOND, 100)}},
+     .faults = {{.kind = PXI_FAULT_CRASH, .at_ns = AT (1500), .peer = 0},
+                {.kind = PXI_FAULT_CRASH, .at_ns = AT (1500), .peer = 2}},
+     .may_end = true,
+     .last_ns = 8 * PXI_SECOND},
     {.name = "orphaned",
      .what = "The master crashes for ever: its worker abandons the attempt within the limit.",
      .slots = {1, 1},
