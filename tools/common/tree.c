@@ -96,6 +96,8 @@ static bool set_key (pxi_tree *tree, const char *key, const char *value, char *w
         set = read_duration (value, &tree->inner.mean_ns, why);
     } else if (!strcmp (key, "parts")) {
         set = read_count (value, 2, 1000000, &tree->fan_max, why);
+    } else if (!strcmp (key, "first")) {
+        set = read_count (value, 0, 100, &tree->first_percent, why);
     } else if (!strcmp (key, "depth")) {
         set = read_count (value, 1, 100000, &tree->depth_max, why);
     } else if (!strcmp (key, "fan") || !strcmp (key, "n")) {
@@ -120,10 +122,14 @@ static bool set_kind (pxi_tree *tree, const char *kind, char *why)
         tree->fan_max = 10;
     } else if (!strcmp (kind, "split")) {
         tree->kind = PXI_TREE_SPLIT;
+    } else if (!strcmp (kind, "fork")) {
+        tree->kind = PXI_TREE_FORK;
+        tree->first_percent = 50;
+        tree->computes_beside = true;
     } else if (!strcmp (kind, "random") || !strcmp (kind, "flat")) {
         tree->kind = PXI_TREE_RANDOM;
     } else {
-        return fail (why, kind, "split, random, flat or recurrence");
+        return fail (why, kind, "split, fork, random, flat or recurrence");
     }
     if (!strcmp (kind, "flat"))
         tree->depth_max = 1;

@@ -11,6 +11,7 @@ enum { TREE_WHY_SIZE = 160 };
 
 #define TREE_HELP                                                                                  \
     "  split:work=T,leaf=T,parts=N      divisible work, split at random\n"                         \
+    "  fork:work=T,leaf=T,first=P       cut in two; P percent are forked (100 = a list)\n"         \
     "  random:depth=N,fan=N,leaf=T,inner=T,law=LAW\n"                                              \
     "  flat:n=N,leaf=T,law=LAW          one loop\n"                                                \
     "  recurrence:n=N,depth=N,leaf=T,inner=T\n"                                                    \
