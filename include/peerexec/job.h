@@ -169,7 +169,8 @@ typedef struct px_job_progress {
     /* Slot time summed over all peers, in nanoseconds. 0 until the job has ended. Since 0.4 */
     uint64_t work_ns;       /* time of the subtasks whose results were used */
     uint64_t scheduling_ns; /* time that remote slots waited for scheduling and transfers */
-    uint64_t duplicate_ns;  /* time of attempts that were lost, or that another attempt beat */
+    uint64_t
+        duplicate_ns; /* time that no used result contains: lost, cancelled or beaten attempts */
 } px_job_progress;
 
 /** Read the current progress of a job. Set progress->size before the call.
