@@ -42,6 +42,9 @@ typedef struct px_call_def {
 
 #define PX_CALL_UNPACKED SIZE_MAX
 
+/* The most bytes that describe an exception. */
+#define PX_THROWN_SIZE_MAX 98304
+
 /** Register a call as a task of the module, before main () or while the module is loaded.
  *  Since:     0.4 */
 PX_INLINE void px_call_link (px_call_def *def)

@@ -31,7 +31,7 @@ enum {
 };
 static_assert (PXI_FAILURES_MAX * FAILURE_SIZE_MAX + PXI_SHARES_MAX * SHARE_SIZE_MAX +
                        PXI_POINTS_MAX * (POINT_SIZE_MAX + ANSWERS_SIZE_MAX) + DESCRIPTION_MAX +
-                       64 <=
+                       PX_THROWN_SIZE_MAX + 64 <=
                    PXI_CHAIN_SIZE_MAX,
                "whatever is encoded can be decoded");
 
@@ -121,6 +121,8 @@ pxi_bytes *pxi_chain_encode (const pxi_chain *chain)
     SET (&out, duplicate_ns, chain->duplicate_ns);
     SET (&out, next_s, chain->next_s);
     SET_CLEAN (&out, description, &arena, chain->description, DESCRIPTION_MAX);
+    out.has_thrown = chain->thrown_size && chain->thrown_size <= PX_THROWN_SIZE_MAX;
+    out.thrown = (ProtobufCBinaryData){chain->thrown_size, (uint8_t *)chain->thrown};
     SET (&out, n_failures_dropped, chain->n_failures_dropped + (chain->n_failures - n_failures));
     SET_LIST (&out, failures, &arena, n_failures,
               set_failure (&arena, &chain->failures[at], out.failures[at]));
@@ -152,7 +154,7 @@ static bool is_sound (const Pxi__Wire__Chain *in)
 {
     if (in->n_failures > PXI_FAILURES_MAX || in->n_shares > PXI_SHARES_MAX ||
         in->n_points > PXI_POINTS_MAX || in->n_answers > PXI_POINTS_MAX ||
-        in->description.len > DESCRIPTION_MAX)
+        in->description.len > DESCRIPTION_MAX || in->thrown.len > PX_THROWN_SIZE_MAX)
         return false;
     for (size_t i = 0; i < in->n_failures; i++)
         if (!is_failure_sound (in->failures[i]))
@@ -241,7 +243,8 @@ static px_err take (const Pxi__Wire__Chain *in, pxi_chain *chain)
     size_t shares_size = in->n_shares * sizeof (px_job_share);
     size_t points_size = in->n_points * sizeof (px_job_point);
     size_t answers_size = in->n_answers * sizeof (px_job_request);
-    size_t size = failures_size + shares_size + points_size + answers_size + texts_size (in);
+    size_t size =
+        failures_size + shares_size + points_size + answers_size + texts_size (in) + in->thrown.len;
     chain->n_failures_dropped = in->n_failures_dropped;
     chain->bound = in->bound != 0;
     chain->scheduling_ns = in->scheduling_ns;
@@ -269,7 +272,10 @@ static px_err take (const Pxi__Wire__Chain *in, pxi_chain *chain)
         take_answers (in->answers[chain->n_requests], &chain->requests[chain->n_requests]);
     if (in->description.len)
         chain->description = take_text (&texts, &in->description);
-    PXI_ASSERT (texts <= memory + size);
+    if (in->thrown.len)
+        chain->thrown = memcpy (texts, in->thrown.data, in->thrown.len);
+    chain->thrown_size = in->thrown.len;
+    PXI_ASSERT (texts + in->thrown.len <= memory + size);
     return PX_OK;
 }
 

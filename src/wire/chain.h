@@ -6,6 +6,7 @@
 
 #include <stdbool.h>
 
+#include <peerexec/call.h>
 #include <peerexec/error.h>
 #include <peerexec/job.h>
 
@@ -37,6 +38,9 @@ typedef struct pxi_chain {
     uint32_t next_s; /* in the outcome of a periodic job: its next start; 0 = none */
     /* in the outcome of a job with copies: JSON of agent/description.h, without details; NULL = none */
     const char *description;
+    /* of a call without a value: the bytes of px_call_threw (); more than PX_THROWN_SIZE_MAX are left out */
+    const void *thrown;
+    size_t thrown_size;
     bool bound;   /* the result may depend on the job: others must not reuse it */
     void *memory; /* everything above lies in it */
 } pxi_chain;

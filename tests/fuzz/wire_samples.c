@@ -751,7 +751,9 @@ void wire_chain_sample (pxi_chain *chain)
                          .points = points,
                          .n_points = 2,
                          .requests = asked,
-                         .n_requests = 2};
+                         .n_requests = 2,
+                         .thrown = "\0\xff any bytes",
+                         .thrown_size = 12};
 }
 
 static bool text_is_bad (const char *text, size_t size_max)
@@ -805,7 +807,9 @@ bool wire_chain_same (const pxi_chain *a, const pxi_chain *b)
 {
     bool same = a->n_failures == b->n_failures && a->n_shares == b->n_shares &&
                 a->n_points == b->n_points && a->n_requests == b->n_requests &&
-                a->n_failures_dropped == b->n_failures_dropped;
+                a->n_failures_dropped == b->n_failures_dropped &&
+                a->thrown_size == b->thrown_size &&
+                (!a->thrown_size || memcmp (a->thrown, b->thrown, a->thrown_size) == 0);
     for (size_t i = 0; same && i < a->n_failures; i++)
         same = failures_same (&a->failures[i], &b->failures[i]);
     for (size_t i = 0; same && i < a->n_shares; i++)

@@ -370,7 +370,7 @@ def the_version_is_the_same_everywhere(project):
 
 
 # Update the digest when the messages change. If a release has the recorded version, raise PXI_WIRE_VERSION first.
-WIRE_VERSION, WIRE_DIGEST = 2, '6383e7b92d678d26'
+WIRE_VERSION, WIRE_DIGEST = 2, '57149fb9c60408ce'
 
 
 def changed_messages_have_a_new_version(project):

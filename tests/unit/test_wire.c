@@ -607,6 +607,20 @@ Test (chain, nothing_is_an_empty_chain)
     TEST_NO_LEAKS ();
 }
 
+Test (chain, an_exception_is_whole_or_left_out)
+{
+    static const char thrown[PX_THROWN_SIZE_MAX + 1];
+    for (size_t size = PX_THROWN_SIZE_MAX; size <= sizeof thrown; size++) {
+        pxi_chain back;
+        pxi_bytes *bytes = pxi_chain_encode (&(pxi_chain){.thrown = thrown, .thrown_size = size});
+        cr_assert_eq (pxi_chain_decode (bytes, &back), PX_OK);
+        cr_expect_eq (back.thrown_size, size == PX_THROWN_SIZE_MAX ? size : 0);
+        pxi_chain_fini (&back);
+        pxi_bytes_release (bytes);
+    }
+    TEST_NO_LEAKS ();
+}
+
 Test (chain, over_the_limits_is_cut_and_counted)
 {
     static px_failure failures[PXI_FAILURES_MAX + 36];
