@@ -9,7 +9,7 @@ public_headers = files(
   'peerexec/buffer.h', 'peerexec/kernel.h', 'peerexec/resources.h', 'peerexec/service.h', 'peerexec/spawn.h', 'peerexec/spawn_inline.h', 'peerexec/fork.h',
   'peerexec/stats.h', 'peerexec/talk.h', 'peerexec/typed.h', 'peerexec/typed_parts.h',
   'peerexec/typed_values.h', 'peerexec/verify.h', 'peerexec/version.h')
-install_headers(public_headers, 'peerexec/async.hpp', 'peerexec/error.hpp', 'peerexec/future.hpp', 'peerexec/hints.hpp',
-  'peerexec/stop.hpp', 'peerexec/loop.hpp', 'peerexec/parallel.hpp', 'peerexec/peerexec.hpp', 'peerexec/peerexec.f90',
-  subdir: 'peerexec')
+install_headers(public_headers, 'peerexec/async.hpp', 'peerexec/error.hpp', 'peerexec/exception.hpp',
+  'peerexec/future.hpp', 'peerexec/hints.hpp', 'peerexec/stop.hpp', 'peerexec/loop.hpp', 'peerexec/parallel.hpp',
+  'peerexec/peerexec.hpp', 'peerexec/peerexec.f90', subdir: 'peerexec')
 install_subdir('peerexec/detail', install_dir: get_option('includedir') / 'peerexec')

@@ -96,7 +96,7 @@ typedef struct px_array_head {
     __attribute__ ((constructor)) static void px_linking_##name_ (void)                            \
     {                                                                                              \
         static px_call_def px_def = {                                                              \
-            sizeof (px_call_def), &name_##_task, NULL, NULL, NULL, NULL, NULL, NULL};              \
+            sizeof (px_call_def), &name_##_task, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL};  \
         px_call_link (&px_def);                                                                    \
     }                                                                                              \
     PX_TYPED_CALLS (name_, input_type, result_type)

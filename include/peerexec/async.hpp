@@ -69,7 +69,7 @@ template <class Result> class async_future
                                                : px_err_text (code),
                          task && (code != PX_ECANCELLED || px_task_cancelled (task)));
         if (done.thrown)
-            std::rethrow_exception (done.thrown);
+            detail::rethrow (done.thrown);
         return static_cast<Result> (std::move (*done.result));
     }
 

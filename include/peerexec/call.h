@@ -38,6 +38,11 @@ typedef struct px_call_def {
     /* Since 0.5; NULL = none. The cost functions get PX_CALL_UNPACKED as the size of an input that is not packed. */
     const struct px_cost_def *cost;
     const struct px_reuse_def *reuse; /* for px_call_memoize () */
+    /* Since 0.8; both or neither. If another host has returned no result, `unpack_thrown` takes the bytes of its
+     * px_call_threw (), if there are any. `rerun` then takes the place of typed->typed. For a spawned call, the caller
+     * of px_sync () has to call it. */
+    void (*unpack_thrown) (const void *input, const void *bytes, size_t size);
+    px_typed_fn *rerun;
 } px_call_def;
 
 #define PX_CALL_UNPACKED SIZE_MAX
@@ -126,6 +131,33 @@ PX_API uint64_t *px_call_item (px_task *task);
  *  Threads:   Call it from any thread.
  *  Since:     0.4 */
 PX_API void px_call_reaches (px_peer *peer, const void *function);
+
+/** Return 1 if the task is, or descends from, a subtask of another peer, and `typed` is a call of its module. Only then
+ *  can an exception of that call be needed on another host.
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.8 */
+PX_API int px_call_is_remote (const px_task *task, const px_typed_task *typed);
+
+/** Describe the exception of a shipped call that returns an empty result, for px_call_def.unpack_thrown at its master.
+ *  The description is dropped if it is larger than PX_THROWN_SIZE_MAX, or if the call has run no subtask. Such a call
+ *  repeats no subtree when its master runs it again, and may succeed there.
+ *  Ownership: The bytes are copied.
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.8 */
+PX_API void px_call_threw (px_task *task, const void *bytes, size_t size);
+
+/** Replace the note that the task keeps while an exception unwinds its stack. Destructors may wait, so the task may
+ *  catch the exception in another thread. Without memory for the note, the task has none.
+ *  Ownership: The bytes are copied.
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.8 */
+PX_API void px_call_set_note (px_task *task, const void *bytes, size_t size);
+
+/** Return the note of px_call_set_note (), and set *size; 0 = there is none.
+ *  Ownership: The bytes are the task's, until it replaces them.
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.8 */
+PX_API const void *px_call_note (const px_task *task, size_t *size);
 
 #ifdef __cplusplus
 }

@@ -19,7 +19,7 @@ template <class Result> class future
   public:
     /* The operations that depend on the types of the function and its arguments. */
     struct operations {
-        const px_typed_task *typed;
+        px_typed_fn *rerun;
         void (*destroy) (frame *);
     };
 
@@ -76,11 +76,10 @@ template <class Result> class future
                 "px::future::get () must be called by the task or thread that created the future, "
                 "and only after PX_SYNC () for all subtasks spawned since then");
         detail::call *const input = call;
-        if (call->code == PX_OK && !call->result &&
-            !call->thrown) /* it has thrown on another host */
-            call->code = with->typed->typed (call->task, &input, nullptr);
+        if (call->code == PX_OK && !call->result)
+            call->code = with->rerun (call->task, &input, nullptr);
         if (call->thrown)
-            std::rethrow_exception (call->thrown);
+            detail::rethrow (call->thrown);
         check (call->code);
     }
 
@@ -147,7 +146,7 @@ template <class Frame> __attribute__ ((noinline)) void defer (Frame *made)
 template <class Result, class Frame, class... Given>
 __attribute__ ((always_inline)) inline future<Result> start (Given &&...given)
 {
-    static constexpr typename future<Result>::operations with = {&Frame::typed, destroy<Frame>};
+    static constexpr typename future<Result>::operations with = {Frame::rerun, destroy<Frame>};
     (void)Frame::is_linked;
     px_call_stack *const stack = px_call_stack_inline ();
     px_task *const task = stack ? stack->task : nullptr;

@@ -19,6 +19,7 @@
 
 #include <peerexec/async.hpp>
 #include <peerexec/detail/steps.hpp>
+#include <peerexec/exception.hpp>
 #include <peerexec/future.hpp>
 #include <peerexec/hints.hpp>
 

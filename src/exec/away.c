@@ -769,6 +769,8 @@ static void take_value (pxi_pool *pool, pxi_item *item, pxi_cmd_complete *comman
         return;
     }
     item->result_size = size;
+    if (!size && item->packed)
+        return;
     if (size && size <= ITEM_RESULT_INLINE) {
         memcpy (item->inline_result, pxi_bytes_data (command->outcome.value), size);
         return; /* a branch may hold many results: the bytes are freed at once */
@@ -813,6 +815,8 @@ static pxi_item *set_outcome (pxi_pool *pool, pxi_item *item, pxi_cmd_complete *
         take_failures (pool, item, &chain, item->code);
     else
         take_value (pool, item, command);
+    if (chain.thrown_size)
+        pxi_call_keep_thrown (pool, item, &chain);
     for (size_t i = 0; item->code == PX_OK && i < chain.n_failures; i++)
         pxi_run_note (run, &chain.failures[i]);
     pxi_item *others = item->code != PX_OK ? pxi_cycle_returned (pool, item, &chain) : NULL;

@@ -1,5 +1,5 @@
-/* The library's side of calls: packing them when they leave, and roots that use the submitter's
- * memory. */
+/* The library's side of calls: packing them when they leave, their exceptions, and roots that use the
+ * submitter's memory. */
 #include "exec/call.h"
 
 #include <errno.h>
@@ -9,9 +9,11 @@
 #include <unistd.h>
 
 #include "base/print.h"
+#include "base/sized.h"
 #include "exec/broadcast.h"
 #include "exec/pool.h"
 #include "exec/run.h"
+#include "exec/task.h"
 #include "module/variables/variables.h"
 
 __thread px_call_stack *px_call_stack_of_thread;
@@ -213,6 +215,8 @@ px_err pxi_call_unpack (px_task *task, const pxi_item *item, void *result)
     const size_t size = item->typed->result_size;
     if (def->pack && item->result_size)
         def->unpack (pxi_item_input (item), bytes, item->result_size);
+    else if (def->pack && item->result)
+        def->unpack_thrown (pxi_item_input (item), bytes, pxi_bytes_size (item->result));
     if (def->pack || !result)
         return PX_OK;
     if (pxi_arrays_view (result, size, bytes, item->result_size))
@@ -229,6 +233,63 @@ void pxi_call_drop (const pxi_pool *pool, pxi_item *item)
         pxi_call_of (pool, item->typed))
         pxi_arrays_free (item->result ? pxi_bytes_data (item->result) : item->inline_result,
                          item->result_size);
+}
+
+/* ---- exceptions ------------------------------------------------------------------------------ */
+
+int px_call_is_remote (const px_task *task, const px_typed_task *typed)
+{
+    return task->fiber->run->trail.n_hops && pxi_call_of (task->fiber->pool, typed);
+}
+
+void px_call_threw (px_task *task, const void *bytes, size_t size)
+{
+    pxi_pool_run *run = task->fiber->run;
+    if (!task->item->owner && !run->thrown && size <= PX_THROWN_SIZE_MAX)
+        run->thrown = pxi_bytes_copy (bytes, size);
+}
+
+void px_call_set_note (px_task *task, const void *bytes, size_t size)
+{
+    pxi_trouble *trouble = pxi_task_trouble (task);
+    if (!trouble)
+        return;
+    pxi_bytes_release (trouble->note);
+    trouble->note = size ? pxi_bytes_copy (bytes, size) : NULL;
+}
+
+const void *px_call_note (const px_task *task, size_t *size)
+{
+    const pxi_bytes *note =
+        (task->item->busy & BUSY_SET) && task->trouble ? task->trouble->note : NULL;
+    *size = pxi_bytes_size (note);
+    return pxi_bytes_data (note);
+}
+
+/* Return the definition of a packed call that can take an exception; NULL = the item is none. A memoized call has a
+ * function of its own, which stores its result. */
+static const px_call_def *rerunnable (const pxi_pool *pool, const pxi_item *item)
+{
+    const px_call_def *def = item->packed && !pxi_item_memoizes (item)
+                                 ? pxi_call_of (pool, pxi_item_typed (item))
+                                 : NULL;
+    return def && PXI_HAS (def, rerun) && def->rerun ? def : NULL;
+}
+
+void pxi_call_keep_thrown (const pxi_pool *pool, pxi_item *item, const pxi_chain *chain)
+{
+    if (item->code == PX_OK && !item->result_size && rerunnable (pool, item))
+        item->result = pxi_bytes_copy (chain->thrown, chain->thrown_size);
+}
+
+px_err pxi_call_rerun (px_task *task)
+{
+    const pxi_item *item = task->item;
+    const px_call_def *def = rerunnable (task->fiber->pool, item);
+    if (def && item->result)
+        def->unpack_thrown (item->input, pxi_bytes_data (item->result),
+                            pxi_bytes_size (item->result));
+    return (def ? def->rerun : item->branch->calls->typed) (task, item->input, NULL);
 }
 
 /* ---- local roots ----------------------------------------------------------------------------- */

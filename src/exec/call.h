@@ -18,6 +18,10 @@ void pxi_call_pack_large (pxi_pool *pool, pxi_item *item);
 void pxi_call_keep_here (pxi_pool *pool, pxi_item *item, const char *why, bool is_too_large);
 /* Turn the packed result of a call into `result`. */
 px_err pxi_call_unpack (px_task *task, const pxi_item *item, void *result);
+/* With the lock. If a call has come back without a value, keep the description of its exception as item->result. */
+void pxi_call_keep_thrown (const pxi_pool *pool, pxi_item *item, const pxi_chain *chain);
+/* Run the task's call, which another peer has returned without a value. */
+px_err pxi_call_rerun (px_task *task);
 /* Free what the result of a subtask owns, which nobody will take. */
 void pxi_call_drop (const pxi_pool *pool, pxi_item *item);
 

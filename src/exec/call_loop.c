@@ -11,6 +11,8 @@
 
 static px_err run_unpacked (px_task *task, const void *input, size_t input_size)
 {
+    if (task->item->is_local && task->item->packed)
+        return pxi_call_rerun (task);
     return task->item->branch->calls->typed (task, input, NULL);
 }
 

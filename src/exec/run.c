@@ -156,6 +156,7 @@ void pxi_run_note (pxi_pool_run *run, const px_failure *note)
 static void run_free (pxi_pool_run *run)
 {
     pxi_bytes_release (run->shared);
+    pxi_bytes_release (run->thrown);
     if (run->result_fd)
         close (run->result_fd);
     pxi_keeper_free (run->keeper);
@@ -234,6 +235,8 @@ static pxi_bytes *encode_chain (pxi_pool *pool, pxi_pool_run *run, pxi_failures 
                        .requests = run->requests,
                        .n_requests = run->n_requests,
                        .scheduling_ns = run->scheduling_ns,
+                       .thrown = pxi_bytes_data (run->thrown),
+                       .thrown_size = has_subtasks (run) ? pxi_bytes_size (run->thrown) : 0,
                        .bound = bound};
     pxi_bytes *bytes = pxi_chain_encode (&chain);
     free (shares);

@@ -126,6 +126,7 @@ typedef struct pxi_pool_run {
     _Atomic bool has_looked;   /* at the files of kernels, for its first subtask that may leave */
     int result_fd;             /* file that is its result; 0 = none */
     pxi_bytes *shared;         /* shared input of its branch, at its master; NULL = none */
+    pxi_bytes *thrown;         /* of px_call_threw (); NULL = none */
     pxi_trail trail;           /* for subtasks that leave */
     pxi_orphan_table *orphans; /* that its subtasks may adopt; NULL = none */
     _Atomic bool has_sent;     /* some of its subtasks have left */
@@ -209,7 +210,7 @@ struct pxi_item {
     bool in_block;    /* lies in a large page, with others (stock.c) */
     uint8_t n_others; /* items that ended with it; their addresses replace its inline input */
     size_t result_size;
-    pxi_bytes *result; /* NULL = inline, or none */
+    pxi_bytes *result; /* NULL = inline, or none. With result_size 0: see pxi_call_keep_thrown () */
     pxi_failures failures;
     union {
         uint8_t inline_result[ITEM_RESULT_INLINE] __attribute__ ((aligned (16)));
@@ -239,6 +240,7 @@ struct pxi_trouble {
     pxi_bytes **read;     /* by px_data_read () */
     uint32_t n_read;
     pxi_bytes *answer;             /* of its last px_task_ask (); NULL = none */
+    pxi_bytes *note;               /* of px_call_set_note (); NULL = none */
     pxi_resources required;        /* by its next subtasks */
     struct pxi_resident *resident; /* its resident buffers; NULL = it has made none */
     bool has_asyncs;               /* this and the next two: async.c */

@@ -107,6 +107,7 @@ static void trouble_free (pxi_trouble *trouble)
     pxi_bytes_release_all (trouble->read, trouble->n_read);
     free (trouble->read);
     pxi_bytes_release (trouble->answer);
+    pxi_bytes_release (trouble->note);
     free (trouble->message);
     free (trouble);
 }

@@ -287,6 +287,13 @@ endif
 test('cluster-debugging', pytest, args: files('library/test_debugging.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
   depends: [cluster_debugged, peerd, px_exec, px_program])
 
+# ---- C++ exceptions ----
+if has_cpp
+  test('cluster-exceptions', pytest, args: files('library/test_exceptions.py'), protocol: 'tap', suite: 'cluster',
+    timeout: 400, depends: [peerd, px_exec, px_program,
+      executable('exceptions', 'programs/exceptions.cpp', dependencies: peerexec_dep)])
+endif
+
 # ---- large broadcast data ----
 cluster_broadcasts = []
 if has_cpp

@@ -31,7 +31,8 @@ template <class Self, bool loads> class archive : public archive_base
   public:
     using is_loading = std::bool_constant<loads>;
     using is_saving = std::bool_constant<!loads>;
-    size_t n_pointers = 0; /* that lead to the current value */
+    size_t n_pointers = 0;     /* that lead to the current value */
+    bool has_pointers = false; /* in the values so far */
     template <class... T> Self &operator() (T &&...values)
     {
         Self &self = static_cast<Self &> (*this);
@@ -67,6 +68,7 @@ class writer : public archive<writer, false>
         nullptr; /* receives those that the values refer to; nullptr = none may */
     derived_parts derived;
     bool is_for_all_builds = false; /* the bytes are a key, which must contain no offset */
+    bool is_input = true; /* of a task, whose variables then include those of the functions */
 
     template <class T> void raw (const T *values, size_t n)
     {
@@ -264,6 +266,7 @@ template <class Archive, class T> void transfer_unique (Archive &archive, std::u
 {
     char has_object = owner != nullptr;
     archive (has_object);
+    archive.has_pointers = true;
     if constexpr (Archive::is_loading::value) {
         if (has_object != (owner != nullptr))
             owner = has_object ? std::make_unique<T> () : nullptr;
@@ -296,7 +299,8 @@ void transfer ([[maybe_unused]] Archive &archive, [[maybe_unused]] T &value)
                 "a memoized function with a version cannot take a function pointer as an argument, "
                 "because the pointer differs between builds: pass a value that selects the "
                 "function");
-        px_call_reaches (nullptr, reinterpret_cast<const void *> (value));
+        if (archive.is_input)
+            px_call_reaches (nullptr, reinterpret_cast<const void *> (value));
         archive (offset_of (reinterpret_cast<uintptr_t> (value)));
     } else if constexpr (of == kind::member && has<cereal_member, T, reader>) {
         value.serialize (archive);

@@ -3,9 +3,10 @@
  * A frame holds a function, its arguments and its result. Each type of frame registers itself as a task before main ().
  * A local thread calls the function in the frame. Only a frame that goes to another host is serialized.
  *
- * If a remote call throws, or its result cannot be shipped, the host returns no value, and the frame runs locally. So
- * the caller gets the exception itself, with its type, wherever the call has run first. A call with resources must not
- * run outside its reservation, so the library makes it fail instead. */
+ * If a remote call throws, or its result cannot be shipped, the host returns no value. The frame then reproduces the
+ * exception from its description (thrown.hpp), or else runs locally. So the caller gets the exception itself, with its
+ * type, wherever the call has run first. A call with resources must not run outside its reservation, so the library
+ * makes it fail instead. */
 #ifndef PEEREXEC_FRAME_HPP
 #define PEEREXEC_FRAME_HPP
 
@@ -13,7 +14,8 @@
 #include <cctype>
 #include <cstdio>
 #include <exception>
-#include <peerexec/detail/tables.hpp>
+#include <peerexec/detail/intact.hpp>
+#include <peerexec/detail/thrown.hpp>
 
 namespace px
 {
@@ -27,12 +29,6 @@ struct cost {
 
 namespace px::detail
 {
-inline px_task *current_task ()
-{
-    const px_call_stack *const stack = px_call_stack_now ();
-    return stack ? stack->task : nullptr;
-}
-
 /* Serialize the result of a task. */
 template <class Result> px_err set_result (px_task *task, const Result &value)
 {
@@ -47,25 +43,11 @@ template <class Result> px_err set_result (px_task *task, const Result &value)
     return PX_OK;
 }
 
-/* Return the error with which a task ends in place of this exception; PX_OK = the exception is for its caller. */
-inline px_err code_of_current (std::exception_ptr &thrown) noexcept
-{
-    try {
-        throw;
-    } catch (const error &failed) {
-        if (failed.in_chain () && failed.code () != PX_OK)
-            return failed.code ();
-    } catch (...) {
-    }
-    thrown = std::current_exception ();
-    return PX_OK;
-}
-
 struct call {
     px_subtask subtask = {nullptr};
     px_task *task; /* that has spawned it; nullptr = it comes from outside of all tasks */
     px_err code = PX_OK;
-    std::exception_ptr thrown;
+    std::exception_ptr thrown; /* may be a wrapper of thrown.hpp, so only rethrow () may throw it */
 };
 
 /* An argument that stands for another value: `local ()` is what a local call gets, and a remote call gets a
@@ -152,6 +134,10 @@ struct frame : frame_of<result_of<F, Args...>>,
                std::conditional_t<has<cost_of, F, Args...>, cost, no_cost> {
     using Result = result_of<F, Args...>;
     static constexpr bool is_costed = has<cost_of, F, Args...>;
+    /* To be the origin of an exception, the parts must survive the call. The library's own steps only read them. */
+    static constexpr bool is_read_only = has<verb_of, F> || leaves_intact<F, Args...> ();
+    static constexpr bool runs_on_copy = !is_read_only && is_cheap_to_copy<F, Args...>;
+    using shipped_parts = parts_of<F, typename shipped_as<Args>::type...>;
     parts_of<F, Args...> parts;
 
     template <class Function, class... Given>
@@ -181,11 +167,79 @@ struct frame : frame_of<result_of<F, Args...>>,
     {
         frame &self = of (input);
         try {
-            self.result.emplace (apply (self.parts));
+            if constexpr (runs_on_copy) {
+                parts_of<F, Args...> copy = self.parts;
+                self.result.emplace (apply (copy));
+            } else {
+                self.result.emplace (apply (self.parts));
+            }
             return PX_OK;
         } catch (...) {
-            return code_of_current (self.thrown);
+            return self.keep_caught ();
         }
+    }
+
+    void save_parts (writer &to)
+    {
+        parts.use ([&] (const F &function, const Args &...arguments) {
+            detail::save_whole<F> (to, function);
+            (detail::save_whole<typename shipped_as<Args>::type> (to, arguments), ...);
+        });
+    }
+
+    static shipped_parts load_parts (reader &from)
+    {
+        return {{load<F> (from)}, {load<typename shipped_as<Args>::type> (from)}...};
+    }
+
+    static void replay (reader &from)
+    {
+        shipped_parts all = load_parts (from);
+        (void)apply (all);
+    }
+
+    /* Return the recipe that repeats this call; empty = there is none, or no other host can need it. A function can
+     * change what a constant argument points to. */
+    std::string as_origin (bool has_run) noexcept
+    {
+        const px_task *const running = current_task ();
+        if (!running || !px_call_is_remote (running, &typed))
+            return {};
+        return write_recipe ([&] (writer &to) {
+            save_parts (to);
+            return has_run && to.has_pointers ? nullptr : replay;
+        });
+    }
+
+    __attribute__ ((noinline, cold)) px_err keep_caught () noexcept
+    {
+        std::string recipe = take_recipe ();
+        const px_err ending = code_of_current (this->thrown);
+        if (ending == PX_OK && recipe.empty () && (is_read_only || runs_on_copy))
+            recipe = as_origin (true);
+        attach_recipe (this->thrown, std::move (recipe));
+        return ending;
+    }
+
+    static void unpack_thrown (const void *input, const void *bytes, size_t size) noexcept
+    {
+        of (input).thrown = wrap_description (bytes, size);
+    }
+
+    /* Get the exception or the result of a call that has no result, unless it has thrown on this host. */
+    __attribute__ ((cold)) static px_err rerun (px_task *task, const void *input, void *) noexcept
+    {
+        frame &self = of (input);
+        if (self.thrown) {
+            const auto save = [&] (writer &to) { self.save_parts (to); };
+            if (const std::optional<px_err> ending = reproduce (self.thrown, save))
+                return *ending;
+        }
+        std::string origin = self.as_origin (false);
+        const px_err ending = run_here (task, input, nullptr);
+        if (!unwrap<traced_exception> (self.thrown))
+            attach_recipe (self.thrown, std::move (origin));
+        return ending;
     }
 
     /* The input has the size of the program, which tells other builds apart, the tables that are not broadcast, the
@@ -195,10 +249,7 @@ struct frame : frame_of<result_of<F, Args...>>,
         std::vector<table_ref> tables;
         writer parts, inlined, broadcast;
         parts.tables = &tables;
-        of (input).parts.use ([&] (const F &function, const Args &...arguments) {
-            detail::save_whole<F> (parts, function);
-            (detail::save_whole<typename shipped_as<Args>::type> (parts, arguments), ...);
-        });
+        of (input).save_parts (parts);
         if constexpr (is_costed)
             parts (static_cast<cost &> (of (input)));
         const uint64_t key = key_of (tables);
@@ -245,14 +296,19 @@ struct frame : frame_of<result_of<F, Args...>>,
                 inlined.empty () ? std::string_view (broadcast, size) : inlined, type, index));
             return tables.back ().get ();
         };
-        parts_of<F, typename shipped_as<Args>::type...> all{
-            {load<F> (from)}, {load<typename shipped_as<Args>::type> (from)}...};
+        shipped_parts all = load_parts (from);
+        bool has_returned = false; /* an exception of the serialization is not the call's */
         try {
-            detail::set_result<Result> (task, apply (all));
+            const Result value = apply (all);
+            has_returned = true;
+            detail::set_result<Result> (task, value);
             return PX_OK;
         } catch (...) {
+            const std::string recipe = take_recipe ();
             std::exception_ptr thrown;
             const px_err code = code_of_current (thrown);
+            if (code == PX_OK && !has_returned && !has<version_of, F>)
+                describe_current (task, recipe);
             if (code == PX_OK)
                 px_task_fail_caught (task); /* the message, if the call has resources */
             return code != PX_OK ? code : px_task_return (task, nullptr, 0);
@@ -300,8 +356,8 @@ struct frame : frame_of<result_of<F, Args...>>,
 
     static bool link ()
     {
-        static px_call_def def = {sizeof def, &typed,  pack,    unpack,
-                                  exceptions, nullptr, nullptr, nullptr};
+        static px_call_def def = {sizeof def, &typed,  pack,    unpack,        exceptions,
+                                  nullptr,    nullptr, nullptr, unpack_thrown, rerun};
         if constexpr (is_costed) {
             static const px_cost_def costs = {sizeof costs,
                                               name,

@@ -104,7 +104,7 @@ template <bool has_version, class F, class... Args> struct memo {
     try {
         const px_err code = Frame::run_here (task, input, nullptr);
         if (Frame::of (input).thrown)
-            std::rethrow_exception (Frame::of (input).thrown);
+            std::rethrow_exception (plain_exception (Frame::of (input).thrown));
         return code != PX_OK ? code : set_result (task, *Frame::of (input).result);
     } catch (...) {
         return px_task_fail_caught (task);
@@ -143,7 +143,7 @@ template <bool has_version, class F, class... Args> struct memo {
             });
         }
         if (own.thrown)
-            std::rethrow_exception (own.thrown);
+            detail::rethrow (own.thrown);
         return own.result ? std::move (*own.result) : Frame::apply (own.parts);
     }
 };
@@ -166,13 +166,15 @@ template <class Call> auto call_limited (double limit_s, const Call &call)
             try {
                 self.result.emplace (self.call ());
             } catch (...) {
+                std::string recipe = take_recipe ();
                 self.thrown = std::current_exception ();
+                attach_recipe (self.thrown, std::move (recipe));
             }
             return PX_OK;
         },
         &own));
     if (own.thrown)
-        std::rethrow_exception (own.thrown);
+        detail::rethrow (own.thrown);
     return std::move (*own.result);
 }
 } // namespace px::detail

@@ -150,7 +150,7 @@ template <class Frame, class Collect> struct loop_parts {
         if (err == PX_ENOTASK)
             err = run_spawned (task);
         if (thrown)
-            std::rethrow_exception (thrown);
+            detail::rethrow (thrown);
         if (err == PX_ECANCELLED)
             watch.throw_if_stopped ();
         if (err != PX_EEND)

@@ -10,7 +10,7 @@ namespace px::detail
 {
 /* A table that this process has received. */
 struct received_table {
-    uint64_t sums[2];
+    uint64_t size, sums[2];
     const table_type *type;
     std::shared_ptr<const void> value;
 };
@@ -70,18 +70,25 @@ inline void write_tables (writer &to, const std::vector<table_ref> &tables)
     }
 }
 
+/* Return a reader for one of the tables in these bytes, and set `head` to its size and checksum. */
+inline reader seek_table (std::string_view all, size_t index, uint64_t (&head)[3])
+{
+    reader from (all.data (), all.size ());
+    for (size_t i = 0; i <= index; i++) {
+        from.take (i ? head[0] : 0);
+        from (head);
+    }
+    from.rest = from.take (head[0]);
+    return from;
+}
+
 /* Return a table of these bytes. A process deserializes it only once for all of its calls. */
 inline std::shared_ptr<const void> read_table (std::string_view all, const table_type *type,
                                                size_t index)
 {
     constexpr size_t cached_max = 8;
-    reader from (all.data (), all.size ());
     uint64_t head[3] = {};
-    for (size_t i = 0; i <= index; i++) {
-        from.take (head[0]);
-        from (head);
-    }
-    from.rest = from.take (head[0]);
+    reader from = seek_table (all, index, head);
     const std::lock_guard<std::mutex> locked (module ().lock);
     std::vector<received_table> &cache = module ().tables;
     const auto found = std::find_if (cache.begin (), cache.end (), [&] (const received_table &one) {
@@ -90,7 +97,7 @@ inline std::shared_ptr<const void> read_table (std::string_view all, const table
     if (found != cache.end ())
         std::rotate (found, found + 1, cache.end ());
     else
-        cache.push_back ({{head[1], head[2]}, type, type->read (from)});
+        cache.push_back ({head[0], {head[1], head[2]}, type, type->read (from)});
     if (cache.size () > cached_max)
         cache.erase (cache.begin ());
     return cache.back ().value;
