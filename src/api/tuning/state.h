@@ -46,6 +46,10 @@ struct pxi_tuning {
     px_job_point points[PXI_POINTS_MAX];
     pxi_number_source sources[PXI_POINTS_MAX];
     size_t n_points;
+    /* Only with `reports`, and without the jobs of parallel loops, which have a report of their own. */
+    px_job_share shares[PXI_SHARES_MAX];
+    size_t n_shares;
+    uint64_t own_id; /* of this peer, among the shares */
 };
 
 /* run.c: two pxi_profile_say_fn for a pxi_log_sink, of which the second is for unreadable profiles. */
@@ -73,7 +77,9 @@ size_t pxi_self_trial (pxi_tuning *tuning, pxi_fallback *fallback,
 /* Record the run, update the profile, and free tuning->self. */
 void pxi_self_end (pxi_tuning *tuning);
 
-/* report.c: log what --px-report shows. */
-void pxi_tuning_report (const pxi_tuning *tuning);
+/* report.c: keep what only the report needs of a job that has ended, while its peer is open. */
+void pxi_tuning_report_job (pxi_tuning *tuning, const pxi_root *root);
+/* Log what --px-report shows. */
+void pxi_tuning_report (pxi_tuning *tuning);
 
 #endif

@@ -200,6 +200,8 @@ static void count_job (pxi_tuning *tuning, const pxi_root *root)
     tuning->total.scheduling_ns += root->progress.scheduling_ns;
     tuning->total.duplicate_ns += root->progress.duplicate_ns;
     pxi_points_add (tuning->points, &tuning->n_points, root->chain.points, root->chain.n_points);
+    if (tuning->reports && tuning->agent)
+        pxi_tuning_report_job (tuning, root);
 }
 
 void pxi_tuning_end_job (pxi_tuning *tuning, pxi_root *root)
