@@ -19,11 +19,11 @@ template <class Result> class async_future
     async_future () = default;
     /* Start the call of a new frame. */
     template <class Frame>
-    explicit async_future (std::unique_ptr<Frame> made)
+    explicit async_future (std::unique_ptr<Frame> made, detail::place at = {})
         : frame_ (made.release (), [] (frame *own) { delete static_cast<Frame *> (own); }),
           typed_ (&Frame::typed)
     {
-        call_ = detail::start_async (static_cast<Frame &> (*frame_));
+        call_ = detail::start_async (static_cast<Frame &> (*frame_), at);
     }
     async_future (async_future &&other) noexcept
         : frame_ (std::move (other.frame_)), typed_ (other.typed_),
@@ -134,20 +134,33 @@ template <class Result> class async_future
     px_async *call_ = nullptr; /* nullptr = it has run as a plain call */
 };
 
-/** Start function (arguments...) on any host at once, and return its px::async_future. The arguments are copied or
- *  moved, as by std::async ().
- *  Since:     0.5 */
-template <class F, class... Args> [[nodiscard]] auto async (F &&function, Args &&...arguments)
+namespace detail
+{
+template <class F, class... Args> auto async_at (place at, F &&function, Args &&...arguments)
 {
     if constexpr (std::is_invocable_v<std::decay_t<F>, std::decay_t<Args>...>) {
         using Result = std::decay_t<std::invoke_result_t<std::decay_t<F>, std::decay_t<Args>...>>;
         return async_future<Result> (
             std::make_unique<detail::frame<std::decay_t<F>, std::decay_t<Args>...>> (
-                std::in_place, std::forward<F> (function), std::forward<Args> (arguments)...));
+                std::in_place, std::forward<F> (function), std::forward<Args> (arguments)...),
+            at);
     } else {
         return detail::not_callable<F> ();
     }
 }
+} // namespace detail
+
+/** Start function (arguments...) on any host at once, and return its px::async_future. The arguments are copied or
+ *  moved, as by std::async ().
+ *  Since:     0.5 */
+template <class F, class... Args, detail::if_unplaced<Args...> = true>
+[[nodiscard]] auto async (F &&function, Args &&...arguments)
+{
+    return detail::async_at ({}, std::forward<F> (function), std::forward<Args> (arguments)...);
+}
+
+PX_PLACED_OVERLOADS ([[nodiscard]], async)
+
 } // namespace px
 
 #endif

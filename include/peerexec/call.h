@@ -132,6 +132,13 @@ PX_API uint64_t *px_call_item (px_task *task);
  *  Since:     0.4 */
 PX_API void px_call_reaches (px_peer *peer, const void *function);
 
+/** Note a place in the source code that starts this call, for --px-report. A few places are kept for each call.
+ *  Ownership: `file` is copied. Equal addresses must stand for equal names.
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.8 */
+PX_API void px_call_place (const px_task *task, const px_typed_task *typed, const char *file,
+                           int line);
+
 /** Return 1 if the task is, or descends from, a subtask of another peer, and `typed` is a call of its module. Only then
  *  can an exception of that call be needed on another host.
  *  Threads:   Call it only from the task itself.

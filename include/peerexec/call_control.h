@@ -55,6 +55,8 @@ typedef struct px_async_options {
     const px_typed_task *typed;
     const void *input;
     uint64_t broadcast_key; /* equal for calls that use the same broadcast data */
+    const char *file;       /* Since 0.8, with `line`: as for px_call_place (); NULL = unknown */
+    int line;
 } px_async_options;
 
 /** Start a call. Calls from outside of all tasks share one job, which lasts until each of them has been waited for.

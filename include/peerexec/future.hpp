@@ -111,10 +111,14 @@ template <class Frame>
 constexpr bool fits_block = sizeof (Frame) <= PX_CALL_BLOCK &&
                             alignof (Frame) <= alignof (std::max_align_t);
 
-template <class Frame> inline void *allocate (px_call_stack *stack)
+/* Noting the place would slow down the fast paths, so only the rare ones of this function and of start () do it. */
+template <class Frame>
+__attribute__ ((always_inline)) inline void *allocate (px_call_stack *stack, place at)
 {
     if (fits_block<Frame> && __builtin_expect (stack && stack->spare, 1))
         return std::exchange (stack->spare, *static_cast<void **> (stack->spare));
+    if (fits_block<Frame> && stack && stack->task)
+        px_call_place (stack->task, &Frame::typed, at.file, at.line);
     void *memory = fits_block<Frame> ? std::malloc (PX_CALL_BLOCK)
                                      : aligned_alloc (alignof (Frame), sizeof (Frame));
     return memory ? memory : throw std::bad_alloc ();
@@ -136,15 +140,15 @@ template <class Frame> void destroy (frame_of<typename Frame::Result> *base)
     release<fits_block<Frame>> (made);
 }
 
-template <class Frame> __attribute__ ((noinline)) void defer (Frame *made)
+template <class Frame> __attribute__ ((noinline)) void defer (Frame *made, place at)
 {
     peer_of_program ();
     made->code = PX_EAGAIN;
-    deferred_calls ().push_back ({made, &Frame::typed, required_outside ()});
+    deferred_calls ().push_back ({made, &Frame::typed, required_outside (), at});
 }
 
 template <class Result, class Frame, class... Given>
-__attribute__ ((always_inline)) inline future<Result> start (Given &&...given)
+__attribute__ ((always_inline)) inline future<Result> start (place at, Given &&...given)
 {
     static constexpr typename future<Result>::operations with = {Frame::rerun, destroy<Frame>};
     (void)Frame::is_linked;
@@ -152,7 +156,7 @@ __attribute__ ((always_inline)) inline future<Result> start (Given &&...given)
     px_task *const task = stack ? stack->task : nullptr;
     const auto frees = [] (void *memory) { std::free (memory); };
     const auto destroys = [] (Frame *made) { destroy<Frame> (made); };
-    std::unique_ptr<void, decltype (frees)> memory (allocate<Frame> (stack), frees);
+    std::unique_ptr<void, decltype (frees)> memory (allocate<Frame> (stack, at), frees);
     Frame *const made = ::new (memory.get ()) Frame (std::in_place, std::forward<Given> (given)...);
     std::unique_ptr<Frame, decltype (destroys)> owner (made, destroys);
     memory.release ();
@@ -162,11 +166,16 @@ __attribute__ ((always_inline)) inline future<Result> start (Given &&...given)
     px_entry_v1 *const entry = task ? px_entry_next (task, sizeof input) : nullptr;
     if (__builtin_expect (entry != nullptr, 1)) {
         std::memcpy (entry->input, &input, sizeof input);
-        check (px_entry_spawn (entry, task, &Frame::typed, &made->subtask));
+        if (PX_RARELY (!px_row_push (px_row_of (task), entry, task, &Frame::typed))) {
+            px_call_place (task, &Frame::typed, at.file, at.line);
+            check (px_spawned_v1 (task));
+        }
+        made->subtask.item = entry;
     } else if (task) {
+        px_call_place (task, &Frame::typed, at.file, at.line);
         check (px_spawn (task, &Frame::typed, &input, &made->subtask));
     } else {
-        defer (made);
+        defer (made, at);
     }
     return future<Result> (owner.release (), &with);
 }
@@ -184,21 +193,29 @@ template <class F, bool is_callable = false> no_result not_callable ()
                                 "by value or by const reference, and return its result");
     return {};
 }
-} // namespace detail
 
-/** Start function (arguments...) on any host, and return its future. The arguments are copied or moved, as by
- *  std::async (). Calls from outside of all tasks start together, at the first get (). */
 template <class F, class... Args>
-__attribute__ ((always_inline)) inline auto spawn (F &&function, Args &&...arguments)
+__attribute__ ((always_inline)) inline auto spawn_at (place at, F &&function, Args &&...arguments)
 {
     if constexpr (std::is_invocable_v<std::decay_t<F>, std::decay_t<Args>...>) {
         using Result = std::decay_t<std::invoke_result_t<std::decay_t<F>, std::decay_t<Args>...>>;
         return detail::start<Result, detail::frame<std::decay_t<F>, std::decay_t<Args>...>> (
-            std::forward<F> (function), std::forward<Args> (arguments)...);
+            at, std::forward<F> (function), std::forward<Args> (arguments)...);
     } else {
         return detail::not_callable<F> ();
     }
 }
+} // namespace detail
+
+/** Start function (arguments...) on any host, and return its future. The arguments are copied or moved, as by
+ *  std::async (). Calls from outside of all tasks start together, at the first get (). */
+template <class F, class... Args, detail::if_unplaced<Args...> = true>
+__attribute__ ((always_inline)) inline auto spawn (F &&function, Args &&...arguments)
+{
+    return detail::spawn_at ({}, std::forward<F> (function), std::forward<Args> (arguments)...);
+}
+
+PX_PLACED_OVERLOADS (__attribute__ ((always_inline)) inline, spawn)
 
 /** Sets the resources of each call that this task or thread starts while the object exists, as px_task_require () does:
  *

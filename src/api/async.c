@@ -12,6 +12,7 @@
 #include "api/job.h"
 #include "api/keep.h"
 #include "base/error.h"
+#include "base/sized.h"
 #include "base/thread.h"
 #include "exec/async.h"
 
@@ -84,7 +85,7 @@ static async_job *start_job (const px_async_options *first)
     async_job *job = calloc (1, sizeof *job);
     if (!job)
         return NULL;
-    job->first = *first;
+    pxi_sized_copy (&job->first, sizeof job->first, first, first->size);
     job->process = getpid ();
     job->n_holders = 1;
     pthread_mutex_init (&job->join_lock, NULL);

@@ -10,6 +10,7 @@
 
 #include "base/error.h"
 #include "base/number.h"
+#include "base/sized.h"
 #include "base/thread.h"
 #include "exec/away.h"
 #include "exec/call.h"
@@ -136,6 +137,8 @@ px_err pxi_async_start (px_task *task, const px_async_options *options, px_async
     const int64_t index = pxi_pool_task_index (pool, options->typed->function);
     if (index < 0)
         return PX_ENOTASK;
+    if (PXI_HAS (options, line))
+        px_call_place (task, options->typed, options->file, options->line);
     px_async *call = calloc (1, sizeof *call);
     if (!call)
         return PX_ENOMEM;

@@ -14,6 +14,7 @@
 #include "exec/pool.h"
 #include "exec/run.h"
 #include "exec/task.h"
+#include "module/places.h"
 #include "module/variables/variables.h"
 
 __thread px_call_stack *px_call_stack_of_thread;
@@ -56,6 +57,15 @@ uint64_t *px_call_item (px_task *task)
 {
     pxi_pool_run *run = task->fiber->run;
     return !task->item->owner && run->attempt > 1 ? &run->loop_item : NULL;
+}
+
+void px_call_place (const px_task *task, const px_typed_task *typed, const char *file, int line)
+{
+    const pxi_pool *pool = task->fiber->pool;
+    pxi_places *places = pool->config.module->places;
+    const int64_t index = places && file ? pxi_pool_task_index (pool, typed->function) : -1;
+    if (index >= 0)
+        pxi_places_add (places, (uint32_t)index, file, line);
 }
 
 void px_spawn_cancel (px_task *task, const px_subtask *subtask)

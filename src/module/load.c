@@ -19,6 +19,7 @@
 #include "base/sized.h"
 #include "module/files.h"
 #include "module/image.h"
+#include "module/places.h"
 #include "module/range.h"
 #include "module/symbols.h"
 #include "module/values.h"
@@ -193,7 +194,8 @@ static px_err add_calls (pxi_module *module, const px_module_def *def, char *why
         module->exceptions = call->exceptions ? call->exceptions : module->exceptions;
         module->n_calls++;
     }
-    module->roots = malloc (sizeof *module->roots);
+    module->places = pxi_places_new (module->n_tasks);
+    module->roots = module->places ? malloc (sizeof *module->roots) : NULL;
     if (!module->roots)
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
     pthread_mutex_init (&module->roots->lock, NULL);
@@ -527,6 +529,7 @@ void pxi_module_free (pxi_module **module_p)
         pthread_cond_destroy (&module->roots->returned);
     }
     free (module->roots);
+    pxi_places_free (&module->places);
     free (module->task_calls);
     free (module->task_functions);
     free (module->task_names);

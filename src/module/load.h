@@ -70,6 +70,7 @@ typedef struct pxi_module {
     bool is_origin; /* this process has read the files of its kernels for the bundle, */
     _Atomic bool has_new_sources;        /* and they have changed since (device/source.h) */
     pxi_local_roots *roots;              /* NULL = it is not loaded in this process */
+    struct pxi_places *places;           /* of each call; NULL = as for `roots` */
     pxi_map by_function;                 /* address -> index */
     const px_global_def *const *globals; /* variables whose values travel: module/values.h */
     size_t n_globals, values_size;

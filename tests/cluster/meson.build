@@ -287,11 +287,14 @@ endif
 test('cluster-debugging', pytest, args: files('library/test_debugging.py'), protocol: 'tap', suite: 'cluster', timeout: 400,
   depends: [cluster_debugged, peerd, px_exec, px_program])
 
-# ---- C++ exceptions ----
+# ---- exceptions and reports of C++ calls ----
 if has_cpp
   test('cluster-exceptions', pytest, args: files('library/test_exceptions.py'), protocol: 'tap', suite: 'cluster',
     timeout: 400, depends: [peerd, px_exec, px_program,
       executable('exceptions', 'programs/exceptions.cpp', dependencies: peerexec_dep)])
+  test('cluster-tree-report', pytest, args: files('monitoring/test_tree_report.py'), protocol: 'tap', suite: 'cluster',
+    timeout: 200, depends: [peerd, px_exec, px_program,
+      executable('reported', 'programs/reported.cpp', dependencies: peerexec_dep)])
 endif
 
 # ---- large broadcast data ----

@@ -3,6 +3,7 @@
 #define PEEREXEC_ROOTS_HPP
 
 #include <peerexec/detail/frame.hpp>
+#include <peerexec/detail/place.hpp>
 
 namespace px::detail
 {
@@ -80,7 +81,7 @@ struct requirement {
 }
 
 /* Start the call of px::async (). Return nullptr if it had to run at once, as code outside of the module does. */
-template <class Frame> px_async *start_async (Frame &made)
+template <class Frame> px_async *start_async (Frame &made, place at)
 {
     (void)Frame::is_linked;
     (void)is_module_made<std::void_t<Frame>>;
@@ -101,7 +102,9 @@ template <class Frame> px_async *start_async (Frame &made)
                                       task ? nullptr : &required_outside ().each,
                                       &Frame::typed,
                                       &input,
-                                      key_of (tables)};
+                                      key_of (tables),
+                                      at.file,
+                                      at.line};
     px_async *started = nullptr;
     char why[PX_WHY_SIZE] = "";
     const px_err err = px_async_start (&options, &started, why);
@@ -116,6 +119,7 @@ struct deferred {
     call *frame;
     const px_typed_task *typed;
     requirement required;
+    place at;
 };
 
 /* Return the calls that this thread has spawned outside of all tasks, and that have not run. */
@@ -133,6 +137,7 @@ inline void run_deferred ()
         run_as_root (*all.front ().typed, [&] (px_task *task) {
             px_err failed = PX_OK;
             for (const deferred &one : all) {
+                px_call_place (task, one.typed, one.at.file, one.at.line);
                 one.frame->code = one.required.apply (task);
                 if (one.frame->code == PX_OK)
                     one.frame->code = px_spawn (task, one.typed, &one.frame, &one.frame->subtask);

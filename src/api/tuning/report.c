@@ -16,12 +16,26 @@
 
 enum { HOSTS_PER_LINE = 8 }; /* so that no line of the log is cut */
 
+/* The branch point of a call has the full name of its task. */
+static void keep_places (pxi_tuning *tuning, const pxi_module *module)
+{
+    const size_t size = strlen (module->name);
+    for (size_t i = 0; module->places && i < tuning->n_points; i++) {
+        const char *point = tuning->points[i].point;
+        const bool is_own = strncmp (point, module->name, size) == 0 && point[size] == '.';
+        const int32_t task = is_own ? pxi_module_task (module, point + size + 1) : -1;
+        if (task >= 0)
+            pxi_places_print (module->places, (uint32_t)task, tuning->places[i]);
+    }
+}
+
 void pxi_tuning_report_job (pxi_tuning *tuning, const pxi_root *root)
 {
     if (!root->module || root->module->is_internal)
         return;
     pxi_shares_add (tuning->shares, &tuning->n_shares, root->chain.shares, root->chain.n_shares);
     tuning->own_id = root->id.origin;
+    keep_places (tuning, root->module);
 }
 
 static int most_work_first (const void *a, const void *b)
@@ -59,6 +73,7 @@ static void report_point (const pxi_tuning *tuning, size_t at)
                                           [PXI_SOURCE_PROFILE] = "from the profile",
                                           [PXI_SOURCE_TRIAL] = "tried in this run"};
     const px_job_point *point = &tuning->points[at];
+    const char *places = tuning->places[at];
     const char *source = sources[point->fixed ? PXI_SOURCE_PROGRAM : tuning->sources[at]];
     char changed[32] = ""; /* by losses, by a default that rose, or by the end of a slow trial */
     if (point->last && point->last != point->number)
@@ -71,9 +86,9 @@ static void report_point (const pxi_tuning *tuning, size_t at)
     else if (point->tunable)
         REPORT ("%s: grain %" PRId32 ", %s", point->point, point->number, source);
     else
-        REPORT ("%s: branch number %" PRId32 ", %s%s; %" PRIu64 " subtask%s ran remotely",
-                point->point, point->number, source, changed, point->elsewhere,
-                point->elsewhere == 1 ? "" : "s");
+        REPORT ("%s%s%s: branch number %" PRId32 ", %s%s; %" PRIu64 " subtask%s ran remotely",
+                point->point, places[0] ? " at " : "", places, point->number, source, changed,
+                point->elsewhere, point->elsewhere == 1 ? "" : "s");
 }
 
 void pxi_tuning_report (pxi_tuning *tuning)

@@ -7,6 +7,7 @@
 #include "api/tuning/steps.h"
 #include "api/tuning/tuning.h"
 #include "base/log.h"
+#include "module/places.h"
 #include "store/profile.h"
 
 /* The origin of a branch number or grain. */
@@ -50,6 +51,8 @@ struct pxi_tuning {
     px_job_share shares[PXI_SHARES_MAX];
     size_t n_shares;
     uint64_t own_id; /* of this peer, among the shares */
+    char places[PXI_POINTS_MAX]
+               [PXI_PLACES_TEXT_SIZE]; /* of each point that is a C++ call; "" = none */
 };
 
 /* run.c: two pxi_profile_say_fn for a pxi_log_sink, of which the second is for unreadable profiles. */
