@@ -234,7 +234,7 @@ static const struct story stories[] = {
      .slots = {1, 1, 1, 1},
      .jobs = {{.peer = 0, .at_ns = AT (0), .tree = FORKS (8, 2000 * PXI_MS, 100)}},
      .faults =
-         {{.kind = PXI_FAULT_PAUSE, .at_ns = AT (1900), .peer = 2, .duration_ns = 1900 * PXI_MS}},
+         {{.kind = PXI_FAULT_PAUSE, .at_ns = AT (3500), .peer = 2, .duration_ns = 1900 * PXI_MS}},
      .speculation = true,
      .volunteers = true},
     {.name = "not-adopted",
