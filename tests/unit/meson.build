@@ -112,7 +112,8 @@ units = {
   # Real devices: kernels that were compiled stay in the build directory.
   'agent-devices': {'sources': ['agent_devices.c'], 'needs': [agent_dep], 'define': {'TEST_DEVICE': px_device.full_path()},
     'depends': [px_device], 'env': {'XDG_CACHE_HOME': test_cache}, 'timeout': 300},
-  'snapshot': {'sources': ['snapshot_homes.c', 'snapshot_loop.c', 'snapshot_item_stack.c', 'snapshot_payoff.c', 'snapshot_team.c',
+  'snapshot': {'sources': ['snapshot_balance.c', 'snapshot_homes.c', 'snapshot_loop.c', 'snapshot_item_stack.c',
+    'snapshot_payoff.c', 'snapshot_team.c',
     is_variable('snapshot_module') ? ['snapshot_pages.c', 'snapshot_spread.c', 'snapshot_worker.c',
     'snapshot_yield.c'] : []],
     'needs': [api_dep, jansson_dep, m_dep]},
