@@ -93,6 +93,25 @@ static uint64_t idle_slots (void)
     return (uint64_t)(SANDBOX->chunk.share / SANDBOX->chunk.n_siblings) + 1;
 }
 
+/* Count the time since the last call, and the loss of a branch that has ended in it. A sandbox has no credit, since
+ * there are many of them, and the submitter has paid for the start of the workers. */
+static void book (double lost_ns)
+{
+    sandbox *self = SANDBOX;
+    const double time_ns = now_ns ();
+    const pxi_period period = {
+        .passed_ns = time_ns - self->booked_ns, .lost_ns = lost_ns, .slots = 1};
+    self->booked_ns = time_ns;
+    pxi_balance_book (&self->balance, &period, 0);
+}
+
+static bool is_resting (void)
+{
+    if (SANDBOX->balance.is_resting)
+        book (0);
+    return SANDBOX->balance.is_resting;
+}
+
 static bool should_branch (const call *of)
 {
     const pxi_outlook outlook = outlook_of (of);
@@ -101,8 +120,7 @@ static bool should_branch (const call *of)
                pxi_inner_can_branch ();
     if (of->site->has_given_up || !pxi_payoff_may_leave (&outlook) ||
         !pxi_payoff_may_nest (&outlook, SANDBOX->chunk.work_s * 1e9, of->loop->depth) ||
-        now_ns () < SANDBOX->barred_ns || !pxi_inner_can_branch () ||
-        !has_idle_slots (of, &outlook))
+        is_resting () || !pxi_inner_can_branch () || !has_idle_slots (of, &outlook))
         return false;
     const double snapshot_ns = pxi_payoff_inner_snapshot_ns ((double)pxi_inner_changed_bytes ());
     return (of->unit_ns > 0 || snapshot_ns <= UNTIMED_SNAPSHOT_NS) &&
@@ -123,10 +141,8 @@ static __attribute__ ((noinline)) bool run_branch (call *of)
     of->elapsed_ns = 0;
     of->n_run = 0;
     pxi_payoff_sent (&of->site->payoff, (double)round.work_ns, (double)round.elapsed_ns);
-    SANDBOX->barred_ns =
-        now_ns () +
-        pxi_payoff_barred_ns ((double)round.work_ns, (double)round.elapsed_ns,
-                              pxi_payoff_inner_snapshot_ns ((double)pxi_inner_changed_bytes ()));
+    book (pxi_balance_inner_loss_ns ((double)round.work_ns, (double)round.elapsed_ns,
+                                     (double)pxi_inner_changed_bytes ()));
     if (round.work_ns <= round.elapsed_ns) /* the slots were not idle after all */
         SANDBOX->chunk.n_siblings = SANDBOX->n_first_siblings;
     if (round.has_stopped && (++of->n_stops == STOPS_MAX || pxi_loop_left (of->loop) <= 2)) {

@@ -7,6 +7,7 @@
 #include <ucontext.h>
 
 #include "snapshot/item_stack.h"
+#include "snapshot/balance.h"
 #include "snapshot/payoff.h"
 #include "snapshot/sandbox/sandbox.h"
 
@@ -109,7 +110,8 @@ typedef struct sandbox {
         share_trip_ns; /* its start; when it got chunk.share, and how long that took */
     uint64_t began_ticks, inner_ns, n_warnings;
     double tick_ns;
-    double barred_ns;        /* time of work until which inner loops are plain */
+    pxi_balance balance;     /* of all of them */
+    double booked_ns;        /* time of work up to which that has counted */
     pxi_share share;         /* the last reply */
     double n_first_siblings; /* chunk.n_siblings at the start of the chunk */
     bool is_branching;
