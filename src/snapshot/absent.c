@@ -33,6 +33,15 @@ void pxi_master_finish (pxi_round *round)
 {
 }
 
+pxi_survey pxi_master_survey (const pxi_call *outermost, uint64_t passed_ns)
+{
+    return (pxi_survey){0};
+}
+
+void pxi_master_withdraw (const pxi_call *outermost)
+{
+}
+
 void pxi_master_note_threads (const pxi_module *module)
 {
 }
@@ -46,6 +55,11 @@ void pxi_round_work (pxi_round *round)
 }
 
 bool pxi_round_has_work (pxi_round *round)
+{
+    return false;
+}
+
+bool pxi_round_recall (pxi_round *round)
 {
     return false;
 }

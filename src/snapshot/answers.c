@@ -31,8 +31,9 @@ struct pxi_answerer {
     pxi_idle_fn *is_idle;
     void *context;
     pthread_t thread;
-    bool was_popular; /* in the last snapshot with a batch (spread.h) */
-    pxi_list held;    /* the thread's own, as are its neighbours */
+    bool was_popular;    /* in the last snapshot with a batch (spread.h) */
+    uint64_t sent_bytes; /* in all answers */
+    pxi_list held;       /* the thread's own, as are its neighbours */
     struct {
         pxi_snapshot_question question;
         pxi_page_sum pages[PXI_QUESTION_PAGES];
@@ -41,6 +42,7 @@ struct pxi_answerer {
     pthread_cond_t changed;
     pxi_list for_pages, others;
     double budget_ns;
+    pxi_service service;
     uint64_t n_turns;   /* yield.h */
     uint64_t n_pages;   /* in the questions that have been taken from for_pages */
     uint64_t last_peer; /* that has asked for pages */
@@ -134,6 +136,11 @@ static uint64_t answer (pxi_answerer *self, pending *one)
         bytes = answer_layout (self, snapshot, one, &cpu_ns);
     else if (snapshot && is_for_pages (asked))
         bytes = answer_pages (self, snapshot, one, &cpu_ns);
+    self->sent_bytes += bytes ? pxi_bytes_size (bytes) : 0;
+    if (bytes && asked->kind == PXI_ASK_LAYOUT)
+        snapshot->n_readers++;
+    if (bytes && asked->has_started)
+        snapshot->sent_bytes += pxi_bytes_size (bytes);
     if (snapshot)
         pxi_snapshot_release (snapshot);
     if (one->held_until_ns) {
@@ -211,6 +218,13 @@ static void count_turn (pxi_answerer *self, uint64_t peer)
     self->last_peer = peer;
 }
 
+/* With the lock. */
+static void spend (pxi_answerer *self, uint64_t cpu_ns)
+{
+    self->budget_ns -= (double)cpu_ns;
+    self->service.cpu_ns += cpu_ns;
+}
+
 static void *answer_all (void *argument)
 {
     pxi_answerer *self = argument;
@@ -228,7 +242,8 @@ static void *answer_all (void *argument)
         const uint64_t own_ns = pxi_clock_thread_ns () - used_ns;
         used_ns += own_ns;
         pthread_mutex_lock (&self->lock);
-        self->budget_ns -= (double)(child_ns + own_ns);
+        spend (self, child_ns + own_ns);
+        self->service.sent_bytes = self->sent_bytes;
         self->children_ns += child_ns;
     }
     pthread_mutex_unlock (&self->lock);
@@ -257,7 +272,7 @@ static void charge_agent (pxi_answerer *self)
 {
     const uint64_t cpu_ns = pxi_clock_thread_ns ();
     if (self->agent_cpu_ns && pthread_equal (self->agent_thread, pthread_self ()))
-        self->budget_ns -= (double)pxi_min (cpu_ns - self->agent_cpu_ns, AGENT_NS_MAX);
+        spend (self, pxi_min (cpu_ns - self->agent_cpu_ns, AGENT_NS_MAX));
     self->agent_thread = pthread_self ();
     self->agent_cpu_ns = cpu_ns;
 }
@@ -275,6 +290,7 @@ bool pxi_answerer_take (px_question *question, uint64_t peer, int *is_fetching)
     pending *one = malloc (sizeof *one);
     pthread_mutex_lock (&self->lock);
     charge_agent (self);
+    self->service.has_started |= asked->has_started != 0;
     if (is_for_pages (asked))
         count_turn (self, peer);
     const bool is_queued = one && !self->is_ended;
@@ -305,6 +321,14 @@ void pxi_answerer_grant (pxi_answerer *answerer, double cpu_ns)
     pthread_mutex_lock (&answerer->lock);
     answerer->budget_ns += cpu_ns;
     pthread_mutex_unlock (&answerer->lock);
+}
+
+pxi_service pxi_answerer_service (pxi_answerer *answerer)
+{
+    pthread_mutex_lock (&answerer->lock);
+    const pxi_service service = answerer->service;
+    pthread_mutex_unlock (&answerer->lock);
+    return service;
 }
 
 void pxi_answerer_read (pxi_answerer *answerer, pxi_yield_facts *facts)

@@ -9,6 +9,13 @@
 
 typedef struct pxi_answerer pxi_answerer;
 
+/* The work that a program has done for its workers so far. */
+typedef struct pxi_service {
+    uint64_t cpu_ns;     /* for their questions */
+    uint64_t sent_bytes; /* in the answers */
+    bool has_started;    /* one of them has fetched the program's runtime */
+} pxi_service;
+
 /* Return whether the submitter has an idle slot. */
 typedef bool pxi_idle_fn (void *context);
 
@@ -26,6 +33,7 @@ bool pxi_answerer_take (px_question *question, uint64_t peer, int *is_fetching);
 void pxi_answerer_open (pxi_answerer *answerer, double advance_ns, bool is_only_branch);
 /* Allow this much more CPU time for sending pages. */
 void pxi_answerer_grant (pxi_answerer *answerer, double cpu_ns);
+pxi_service pxi_answerer_service (pxi_answerer *answerer);
 /* Fill in the facts about questions and CPU time. */
 void pxi_answerer_read (pxi_answerer *answerer, pxi_yield_facts *facts);
 

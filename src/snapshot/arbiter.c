@@ -180,6 +180,21 @@ size_t pxi_arbiter_n_unfinished (const pxi_arbiter *arbiter)
     return n_open (arbiter) + arbiter->n_in[RUNNING];
 }
 
+size_t pxi_arbiter_n_open (const pxi_arbiter *arbiter)
+{
+    return n_open (arbiter);
+}
+
+uint64_t pxi_arbiter_away_ns (const pxi_arbiter *arbiter)
+{
+    uint64_t began_ns = arbiter->facts.now_ns;
+    for (size_t i = arbiter->first_open; i < arbiter->setup.chunks->n; i++) {
+        if (arbiter->entries[i].state == AWAY)
+            began_ns = pxi_min (began_ns, arbiter->entries[i].began_ns);
+    }
+    return arbiter->facts.now_ns - began_ns;
+}
+
 static bool may_run_ending (const pxi_arbiter *arbiter)
 {
     return arbiter->ending != NONE && is_open (arbiter, arbiter->ending) &&
@@ -316,6 +331,17 @@ uint64_t pxi_arbiter_repeat (pxi_arbiter *arbiter, size_t index, pxi_worker_stat
     set_wanted (arbiter, index, true);
     arbiter->has_news = true;
     return PX_FOREVER;
+}
+
+bool pxi_arbiter_recall (pxi_arbiter *arbiter)
+{
+    const size_t n_before = arbiter->n_wanted;
+    for (size_t i = arbiter->first_open; i < arbiter->setup.chunks->n; i++) {
+        if (arbiter->entries[i].state == AWAY)
+            set_wanted (arbiter, i, true);
+    }
+    arbiter->has_news |= arbiter->n_wanted != n_before;
+    return arbiter->n_wanted != n_before;
 }
 
 uint64_t pxi_arbiter_peer (const pxi_arbiter *arbiter, size_t index)

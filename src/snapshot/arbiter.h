@@ -8,7 +8,7 @@
 
 typedef enum pxi_round_end {
     PXI_ROUND_DONE, /* its chunks are taken, an item has ended the loop, or its snapshot is void */
-    PXI_ROUND_DECLINED, /* there are too many snapshots at the moment, or no free slot number */
+    PXI_ROUND_DECLINED, /* too many snapshots, no free slot number, or its nest loses time */
     PXI_ROUND_STOPPED,  /* an item did what a remote host cannot */
     PXI_ROUND_FAILED,   /* there is no snapshot or no job, or items conflict */
     PXI_ROUND_NOBODY,   /* the hosts that the user has asked for are missing */
@@ -110,6 +110,10 @@ void pxi_arbiter_observe (pxi_arbiter *arbiter, pxi_arbiter_facts facts);
 /* Return the number of chunks that workers may take, and of those that have no result yet. */
 size_t pxi_arbiter_n_offered (const pxi_arbiter *arbiter);
 size_t pxi_arbiter_n_unfinished (const pxi_arbiter *arbiter);
+/* Return the number of chunks that have neither a result nor a local thread. */
+size_t pxi_arbiter_n_open (const pxi_arbiter *arbiter);
+/* Return the age of the oldest chunk that a worker has; 0 = there is none. */
+uint64_t pxi_arbiter_away_ns (const pxi_arbiter *arbiter);
 /* Return whether a thread should ask for a step. */
 bool pxi_arbiter_has_work (const pxi_arbiter *arbiter);
 /* Return whether no further chunk will be taken. */
@@ -125,6 +129,8 @@ bool pxi_arbiter_arrive (pxi_arbiter *arbiter, size_t index, const pxi_chunk_res
 void pxi_arbiter_stop (pxi_arbiter *arbiter, pxi_round_end end);
 /* The core repeats a remote chunk on this host. Return how long to wait before the next call; 0 = it has a result. */
 uint64_t pxi_arbiter_repeat (pxi_arbiter *arbiter, size_t index, pxi_worker_state worker);
+/* Repeat all remote chunks on this host. Return whether there is one that was not to be repeated already. */
+bool pxi_arbiter_recall (pxi_arbiter *arbiter);
 /* Return the worker that has a chunk; 0 = none has. */
 uint64_t pxi_arbiter_peer (const pxi_arbiter *arbiter, size_t index);
 

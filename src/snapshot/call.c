@@ -138,9 +138,7 @@ static void help (void *context, uint32_t member, const void *waiter)
 
 static atomic_uint *task_helpers (pxi_call *of)
 {
-    while (of->outer)
-        of = of->outer;
-    return of->hosts.task.cpus ? &of->n_granted_helpers : &of->loops->n_task_helpers;
+    return of->hosts.task.cpus ? &of->outermost->n_granted_helpers : &of->loops->n_task_helpers;
 }
 
 static uint32_t task_helpers_max (const pxi_call *of)
@@ -253,7 +251,7 @@ static void run_round (pxi_call *of)
         pxi_round_work (of->round);
         if (pxi_round_is_over (of->round))
             break;
-        pxi_call_wait (of, epoch, PX_FOREVER);
+        pxi_judge_await (of, epoch);
     }
     if (draws)
         pxi_ticker_remove (&of->loops->ticker, &of->tick);
@@ -291,6 +289,7 @@ void pxi_call_run (pxi_call *call)
         count_thread (call, true);
     if (call->nests)
         pxi_overlap_enter (&call->listing, call->loop, true);
+    pxi_judge_begin (call);
     for (bool may_leave_now = true; pxi_loop_left (call->loop) && call->loop->err != PX_ENOBODY;) {
         call->has_tried = false;
         if (may_leave_now && pxi_call_should_leave (call, true))
@@ -299,6 +298,7 @@ void pxi_call_run (pxi_call *call)
             run_with_team (call);
         may_leave_now = !call->has_tried || (call->last && call->last->end == PXI_ROUND_DONE);
     }
+    pxi_judge_end (call);
     pxi_overlap_leave (&call->listing);
     pxi_call_review (call);
     free (call->last);

@@ -20,7 +20,9 @@ struct pxi_loops {
     pthread_mutex_t starting;   /* held while the job is submitted */
     _Atomic double snapshot_ns; /* measured cost of a snapshot; 0 = none was taken */
     _Atomic double chunk_ns;    /* mean time of the last outermost branch's subtasks */
-    _Atomic uint64_t barred_ns; /* time until which inner loops stay local */
+    atomic_bool is_warm;        /* a worker has returned a result */
+    _Atomic double first_snapshots_ns, first_serving_ns; /* until then, as in pxi_start */
+    atomic_uint n_rounds;                                /* of all loops */
     atomic_uint n_task_helpers; /* threads that use the idle slots of tasks */
     atomic_uint explained;      /* a bit for each pxi_stay_cause */
 };
@@ -32,15 +34,33 @@ typedef struct pxi_remotes {
     uint64_t slots;
 } pxi_remotes;
 
+/* The measurements of an outermost call and all its inner loops. */
+typedef struct pxi_judge {
+    /* From any thread. A sample clears the first two. */
+    _Atomic uint64_t overhead_ns; /* slot time for snapshots and results */
+    _Atomic uint64_t remote_ns;   /* work in results */
+    _Atomic uint32_t n_awaiting;  /* callers that are waiting for workers now */
+    /* The ticker's. */
+    pxi_tick tick;
+    pid_t thread;        /* of the caller */
+    double output_bytes; /* of its loop, whose declarations are gone after a longjmp () */
+    uint64_t began_ns, sampled_ns;
+    uint64_t served_ns; /* pxi_survey.served_ns in the last sample */
+    bool is_serving;    /* workers; the next fields count from the start of that */
+    pxi_thread_times first;
+    double serving_ns, delay_ns; /* for each slot */
+} pxi_judge;
+
 /* While members claim units, the ticker owns the fields that are not atomic, and otherwise the caller does. */
 typedef struct pxi_call {
     pxi_loop *loop;
     pxi_loops *loops;
     pxi_loop_hosts hosts;
     pxi_site *site;
-    struct pxi_call *outer; /* the nearest enclosing one; NULL = none */
-    bool nests;             /* its items' loops may run in parallel */
-    uint32_t slots;         /* local threads that may run its items */
+    struct pxi_call *outer;     /* the nearest enclosing one; NULL = none */
+    struct pxi_call *outermost; /* of its nest; may be itself */
+    bool nests;                 /* its items' loops may run in parallel */
+    uint32_t slots;             /* local threads that may run its items */
     double unit_ns;
     atomic_uint n_granted_helpers; /* in the outermost loop of a task with CPUs of its own */
     bool may_leave;
@@ -73,6 +93,7 @@ typedef struct pxi_call {
     bool has_others, is_brief, has_tried;
     atomic_bool is_paused;
     _Atomic uint64_t batch_ns; /* time of a long batch that has ended a run; 0 = none */
+    pxi_judge judge;           /* of an outermost call */
 } pxi_call;
 
 /* ---- call.c ---- */
@@ -94,10 +115,25 @@ void pxi_call_return (pxi_call *call);
 /* Keep the loop local, and warn with the reason of its last round. */
 void pxi_call_give_up (pxi_call *call);
 
+/* ---- judge.c ---- */
+/* Start and stop measuring a call, if it is the outermost one of a nest. */
+void pxi_judge_begin (pxi_call *call);
+void pxi_judge_end (pxi_call *call);
+/* Return whether the nest of a call has lost too much time to other hosts. */
+bool pxi_judge_keeps_local (const pxi_call *call);
+/* In the caller's thread, when its round has no work for it: wait for a later epoch, or find it work. */
+void pxi_judge_await (pxi_call *call, uint64_t epoch);
+/* Note the work of an inner loop that has ended. */
+void pxi_judge_note_work (const pxi_loop *inner, double work_ns);
+/* Count the time since `began_ns`, in which this thread has worked for a branch instead of running items. */
+void pxi_judge_charge (const pxi_call *call, uint64_t began_ns);
+
 /* ---- review.c ---- */
 void pxi_call_warn (const pxi_call *call, const char *format, ...)
     __attribute__ ((format (printf, 2, 3)));
 /* Account for a call that has ended, and explain why slots have done little or nothing for it. */
 void pxi_call_review (pxi_call *call);
+/* In any thread: explain why the nest of an outermost call rests, if that is worth a warning. */
+void pxi_call_explain_loss (const pxi_call *call, const pxi_balance *balance);
 
 #endif

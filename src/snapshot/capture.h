@@ -21,10 +21,12 @@ typedef struct pxi_snapshot {
     _Atomic double share; /* the answer to PXI_ASK_SHARE */
     atomic_bool is_void;  /* see withhold.h */
     atomic_bool has_read_files;
-    atomic_bool is_spare;       /* no loop runs in it any more */
-    atomic_bool is_evicted;     /* its child was killed because memory ran short */
-    _Atomic uint32_t n_workers; /* that its loop expects */
-    pxi_spread *spread;         /* the answerer's; NULL = none yet */
+    atomic_bool is_spare;        /* no loop runs in it any more */
+    atomic_bool is_evicted;      /* its child was killed because memory ran short */
+    _Atomic uint32_t n_workers;  /* that its loop expects */
+    pxi_spread *spread;          /* the answerer's; NULL = none yet */
+    _Atomic uint32_t n_readers;  /* workers that have asked for its layout */
+    _Atomic uint64_t sent_bytes; /* of its pages, besides the program's runtime */
     /* Workers that may want to read ahead after the loop. Only the agent's loop writes these. */
     struct pxi_reader {
         _Atomic uint64_t peer; /* 0 = unused */

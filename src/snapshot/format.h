@@ -64,6 +64,8 @@ typedef struct pxi_snapshot_question {
     uint32_t kind, n_pages;
     uint64_t signature; /* in PXI_ASK_LAYOUT: of the libraries that the worker knows; 0 = none */
     uint64_t trip_us;   /* in PXI_ASK_PAGES: the time of a question, under the current load */
+    uint64_t
+        has_started; /* in PXI_ASK_PAGES: the worker has the runtime that every sandbox needs */
 } pxi_snapshot_question;
 
 static inline size_t pxi_question_size (const pxi_snapshot_question *question)

@@ -78,8 +78,8 @@ bool pxi_call_should_leave (pxi_call *call, bool is_free)
     if (!pxi_payoff_may_leave (&outlook) ||
         pxi_agent_has_others (call->hosts.agent) != PXI_OTHERS_AT_HAND ||
         (call->outer &&
-         (pxi_clock_ns () < call->loops->barred_ns ||
-          !pxi_payoff_may_nest (&outlook, call->outer->expected_unit_ns, call->loop->depth))))
+         !pxi_payoff_may_nest (&outlook, call->outer->expected_unit_ns, call->loop->depth)) ||
+        pxi_judge_keeps_local (call))
         return false;
     const pxi_remotes others = pxi_remotes_find (call->hosts.agent);
     const double share = (double)cluster_slots (call, &others) / n_siblings (call);
@@ -154,6 +154,7 @@ void pxi_call_leave (pxi_call *call, bool is_free)
     pxi_round *round = call->last ? call->last : (call->last = malloc (sizeof *round));
     call->has_tried = true;
     call->n_rounds++;
+    call->loops->n_rounds++;
     if (!round) {
         pxi_call_give_up (call);
         return;
@@ -168,10 +169,12 @@ void pxi_call_leave (pxi_call *call, bool is_free)
         call->round = round;
     else
         heed_end (call);
+    pxi_judge_charge (call, round->began_ns);
     pxi_team_wake (call->loops->team);
 }
 
-/* With the lock of the sites. */
+/* With the lock of the sites. The time of items with long inner loops includes their waits for other hosts, so only
+ * judge.c can judge such a loop. */
 static void learn (const pxi_call *of, pxi_round *round)
 {
     pxi_site *site = of->site;
@@ -186,11 +189,6 @@ static void learn (const pxi_call *of, pxi_round *round)
         (!round->has_stalled || took_ns < alone_ns || site->payoff.n_losses ||
          ++site->n_stalled > STALLED_ROUNDS_FREE))
         pxi_payoff_sent (&site->payoff, alone_ns, took_ns);
-    if (of->outer && !round->has_stragglers)
-        of->loops->barred_ns =
-            pxi_clock_ns () + (uint64_t)pxi_payoff_barred_ns (
-                                  (double)(round->local_ns + round->remote_ns) / n_threads, took_ns,
-                                  of->loops->snapshot_ns);
     /* A worker that was filling its cache will be faster in the next call. */
     if (!round->is_filling)
         pxi_homes_learn (&round->homes,
@@ -206,7 +204,9 @@ void pxi_call_return (pxi_call *call)
 {
     pxi_round *round = call->round;
     pxi_loops *loops = call->loops;
+    const uint64_t began_ns = pxi_clock_ns ();
     pxi_master_finish (round);
+    pxi_judge_charge (call, began_ns);
     call->round = NULL;
     const uint64_t n_units = round->n_local + round->n_remote;
     if (n_units)

@@ -77,9 +77,6 @@ static void initialize_qsort (void)
 static bool prepare (pxi_master *master, const pxi_call *call)
 {
     pxi_module *module = call->hosts.module;
-    const pxi_call *outermost = call;
-    while (outermost->outer)
-        outermost = outermost->outer;
     pxi_standard_fill ();
     initialize_qsort ();
     pxi_digest_file ("/proc/self/exe", &module->digest);
@@ -90,7 +87,7 @@ static bool prepare (pxi_master *master, const pxi_call *call)
            (master->capture = pxi_capture_new ()) &&
            (master->answerer = pxi_answerer_new (
                 master->capture,
-                outermost->hosts.is_forced ? 0 : pxi_team_processors (call->loops->team),
+                call->outermost->hosts.is_forced ? 0 : pxi_team_processors (call->loops->team),
                 has_idle_slot, master));
 }
 
@@ -305,6 +302,47 @@ void pxi_master_finish (pxi_round *round)
         pxi_capture_await_exits (master->capture);
 }
 
+/* NULL = no loop has left yet. */
+static pxi_master *master_of (const pxi_module *module)
+{
+    return module ? __atomic_load_n (&module->master, __ATOMIC_ACQUIRE) : NULL;
+}
+
+pxi_survey pxi_master_survey (const pxi_call *outermost, uint64_t passed_ns)
+{
+    pxi_master *master = master_of (outermost->hosts.module);
+    pxi_survey survey = {0};
+    if (!master)
+        return survey;
+    pthread_mutex_lock (&master->lock);
+    const pxi_service service =
+        master->root ? pxi_answerer_service (master->answerer) : (pxi_service){0};
+    survey.served_ns = service.cpu_ns;
+    survey.sent_bytes = service.sent_bytes;
+    PXI_LIST_EACH_OF (pxi_round, round, in_master, &master->rounds) {
+        if (round->call->outermost != outermost)
+            continue;
+        const pxi_prospect prospect = pxi_round_prospect (round, passed_ns);
+        pxi_balance_add_prospect (&survey.prospects, &prospect, round->call == outermost);
+        survey.n_rounds++;
+    }
+    pthread_mutex_unlock (&master->lock);
+    return survey;
+}
+
+void pxi_master_withdraw (const pxi_call *outermost)
+{
+    pxi_master *master = master_of (outermost->hosts.module);
+    pthread_mutex_lock (&master->lock);
+    PXI_LIST_EACH_OF_SAFE (pxi_round, round, in_master, &master->rounds) {
+        if (round->call->outermost != outermost || round->call->hosts.is_forced)
+            continue;
+        pxi_master_close_locked (round);
+        pxi_round_stop (round, PXI_ROUND_DECLINED, "", (pxi_stop){.kind = PXI_STOP_FAILURE});
+    }
+    pthread_mutex_unlock (&master->lock);
+}
+
 void pxi_master_note_chunk (pxi_round *round, pxi_proxy_stint *stint, bool has_ended)
 {
     pxi_master *master = round->master;
@@ -320,7 +358,7 @@ void pxi_master_note_chunk (pxi_round *round, pxi_proxy_stint *stint, bool has_e
 
 void pxi_master_note_threads (const pxi_module *module)
 {
-    pxi_master *master = module ? __atomic_load_n (&module->master, __ATOMIC_ACQUIRE) : NULL;
+    pxi_master *master = master_of (module);
     if (!master || !master->n_rounds)
         return;
     pthread_mutex_lock (&master->lock);

@@ -4,8 +4,10 @@
 #define PXI_SNAPSHOT_MASTER_H
 
 #include "module/load.h"
+#include "snapshot/balance.h"
 
 typedef struct pxi_master pxi_master;
+struct pxi_call;
 struct pxi_round;
 struct pxi_proxy_stint;
 
@@ -23,6 +25,20 @@ void pxi_master_close (struct pxi_round *round);
 /* When no thread works for the round any more: apply its last results, and drop its snapshot. What is left remains in
  * loop->work. */
 void pxi_master_finish (struct pxi_round *round);
+
+/* The open rounds of an outermost call and its inner loops. */
+typedef struct pxi_survey {
+    size_t n_rounds;
+    pxi_prospects prospects;
+    /* For all workers, since the program's start. */
+    uint64_t served_ns; /* CPU time for their questions */
+    uint64_t sent_bytes;
+} pxi_survey;
+
+/* Return the state of those rounds, `passed_ns` after the last survey. */
+pxi_survey pxi_master_survey (const struct pxi_call *outermost, uint64_t passed_ns);
+/* Cancel their remote chunks, and leave the rest to the local threads. A round that the user has forced goes on. */
+void pxi_master_withdraw (const struct pxi_call *outermost);
 
 /* Report the beginning or the end of a local chunk. */
 void pxi_master_note_chunk (struct pxi_round *round, struct pxi_proxy_stint *stint, bool has_ended);

@@ -1,4 +1,4 @@
-snapshot_src = files('balance.c', 'call.c', 'homes.c', 'item_stack.c', 'leave.c', 'locals.c', 'loop.c',
+snapshot_src = files('balance.c', 'call.c', 'homes.c', 'item_stack.c', 'judge.c', 'leave.c', 'locals.c', 'loop.c',
   'nest.c', 'overlap.c', 'payoff.c', 'review.c', 'run.c', 'site.c', 'slot.c', 'team.c', 'ticker.c')
 if host_machine.cpu_family() == 'x86_64' and cc.sizeof('void *') == 8
   snapshot_worker_src = files('notes.c', 'worker/ahead.c', 'worker/branch.c', 'worker/cache.c', 'worker/delta.c', 'worker/fetch.c',

@@ -36,7 +36,6 @@ enum {
     DOUBLINGS_MAX = 6,
     RECURSION_SLACK = 4, /* chunks for each slot, since subtrees differ */
     UNTIMED_DEPTHS = 4,
-    LOST_SNAPSHOTS_MAX = 4,
     FEW_PER_SLOT = 16,
     ALIKE_FACTOR = 4,
     CHUNKS_PER_SLOT = 32,    /* the last chunk then delays the loop by under 2 % on average */
@@ -212,13 +211,6 @@ bool pxi_payoff_may_nest (const pxi_outlook *of, double outer_ns, uint32_t depth
 {
     return !is_unknown (of) ||
            (outer_ns > 0 ? outer_ns >= START_FACTOR * INNER_FIXED_NS : depth < UNTIMED_DEPTHS);
-}
-
-/* One long item makes all enclosing loops of a recursion seem long, so a loss bars them all. A larger loss than a few
- * snapshots has other causes, such as waiting for a slot. */
-double pxi_payoff_barred_ns (double alone_ns, double took_ns, double snapshot_ns)
-{
-    return START_FACTOR * least (most (took_ns - alone_ns, 0), LOST_SNAPSHOTS_MAX * snapshot_ns);
 }
 
 /* Nobody knows how many siblings have ended, so a long loop lets its probes find out. */

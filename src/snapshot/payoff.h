@@ -72,8 +72,6 @@ uint64_t pxi_payoff_locals_ns (uint64_t before_ns, uint64_t took_ns, uint64_t si
 bool pxi_payoff_is_plain (double loop_ns, double locals_ns, bool has_idle_threads);
 /* Return false for an inner loop that is not timed yet, if its outer chunk is short, or deep and untimed too. */
 bool pxi_payoff_may_nest (const pxi_outlook *of, double outer_ns, uint32_t depth);
-/* Return for how long no inner loop of a process should become a branch, after one that has taken `took_ns`. */
-double pxi_payoff_barred_ns (double alone_ns, double took_ns, double snapshot_ns);
 /* Return whether an inner loop would probably find idle slots. The next two arguments are as in pxi_loop_chunk. */
 bool pxi_payoff_has_idle_slots (const pxi_outlook *of, double share, double n_siblings,
                                 bool is_recursive);

@@ -91,7 +91,8 @@ static void print_cause (pxi_printer *to, const pxi_call *of, pxi_stay_cause cau
 static void explain (const pxi_call *of, pxi_stay_cause cause)
 {
     char text[PXI_LOG_TEXT_MAX];
-    if (of->outer || is_explained (of, cause) || !remote_slots (of) || !is_first (of, cause))
+    if (of->outer || of->site->has_lost || pxi_judge_keeps_local (of) || is_explained (of, cause) ||
+        !remote_slots (of) || !is_first (of, cause))
         return;
     print_cause (&(pxi_printer){text, sizeof text, 0}, of, cause);
     pxi_call_warn (of, "the loop '%s' ran %son this host only: %s", of->site->point,
@@ -183,4 +184,20 @@ void pxi_call_review (pxi_call *call)
                call->last->has_stalled) {
         explain (call, PXI_STAY_FETCHING);
     }
+}
+
+void pxi_call_explain_loss (const pxi_call *call, const pxi_balance *balance)
+{
+    if (balance->total_ns < PXI_REPORTED_NS || balance->gained_ns >= 0 ||
+        atomic_exchange (&call->site->has_lost, true))
+        return;
+    pxi_call_warn (
+        call,
+        "%s '%s' %sstay on this host for now: other hosts made them slower, by %.1f s of %.1f s, "
+        "because taking snapshots, sending memory and waiting for results cost more time than "
+        "those hosts saved. They will be tried again later. To gain from a cluster, compute more "
+        "for each byte that the items read or write, or use a faster network",
+        call->hosts.is_forced ? "the inner loops of" : "the loop", call->site->point,
+        call->hosts.is_forced ? "" : "and its inner loops ", -balance->gained_ns / 1e9,
+        balance->total_ns / 1e9);
 }

@@ -114,6 +114,8 @@ static void arrive (pxi_proxy *proxy, size_t index, const px_outcome *outcome, p
     } else if (pxi_arbiter_arrive (&round->arbiter, index, result)) {
         round->results[index] = pxi_bytes_acquire (value);
         round->new_bytes += result->new_bytes;
+        round->call->outermost->judge.remote_ns += result->run_ns;
+        round->call->loops->is_warm = true;
         pxi_answerer_grant (round->answerer, pxi_payoff_earned_ns ((double)result->run_ns));
     }
     unlock (round);
@@ -241,6 +243,7 @@ static pxi_arbiter_verdict use_result (pxi_round *round, pxi_arbiter_step step)
 {
     pxi_arbiter_verdict verdict = PXI_ARBITER_OK;
     pxi_stop why = {0};
+    const uint64_t began_ns = pxi_clock_ns ();
     for (; step.action != PXI_ARBITER_IDLE; step = report (round, step, verdict, &why)) {
         verdict = pxi_round_use_result (round, step, &why);
         if (verdict == PXI_ARBITER_OK && step.action != PXI_ARBITER_CHECK) {
@@ -248,6 +251,8 @@ static pxi_arbiter_verdict use_result (pxi_round *round, pxi_arbiter_step step)
             round->results[step.index] = NULL;
         }
     }
+    if (!round->arbiter.is_settling) /* pxi_call_return () counts that time */
+        pxi_judge_charge (round->call, began_ns);
     return verdict;
 }
 
@@ -285,6 +290,28 @@ bool pxi_round_is_over (pxi_round *round)
     const bool is_over = pxi_arbiter_is_over (&round->arbiter);
     unlock (round);
     return is_over;
+}
+
+static bool has_stalled_reader (const pxi_round *round)
+{
+    bool has_one = false;
+    for (size_t i = 0; i < PXI_READERS_MAX; i++)
+        has_one |= round->snapshot->readers[i].is_stalled;
+    return has_one;
+}
+
+pxi_prospect pxi_round_prospect (pxi_round *round, uint64_t passed_ns)
+{
+    lock (round);
+    pxi_balance_watch (&round->traffic, (double)passed_ns, has_stalled_reader (round),
+                       round->snapshot->sent_bytes / pxi_max (round->snapshot->n_readers, 1));
+    const pxi_prospect prospect = {.age_ns = (double)(pxi_clock_ns () - round->began_ns),
+                                   .away_ns = (double)pxi_arbiter_away_ns (&round->arbiter),
+                                   .traffic = round->traffic,
+                                   .n_chunks = round->chunks.n,
+                                   .n_open = pxi_arbiter_n_open (&round->arbiter)};
+    unlock (round);
+    return prospect;
 }
 
 /* Without the snapshot, workers fail with reasons of their own. */
@@ -333,6 +360,17 @@ static pxi_worker_state state_of (const pxi_round *round, uint64_t peer, const p
         is_stalled |=
             round->snapshot->readers[i].peer == peer && round->snapshot->readers[i].is_stalled;
     return !responds ? PXI_WORKER_IS_SILENT : is_stalled ? PXI_WORKER_FETCHES : PXI_WORKER_RUNS;
+}
+
+bool pxi_round_recall (pxi_round *round)
+{
+    if (pxi_answerer_service (round->answerer).has_started &&
+        (round->snapshot->sent_bytes || !has_stalled_reader (round)))
+        return false;
+    lock (round);
+    const bool has_any = pxi_arbiter_recall (&round->arbiter);
+    unlock (round);
+    return has_any;
 }
 
 uint64_t pxi_round_repeat (pxi_round *round, size_t index, const pxi_remotes *others)

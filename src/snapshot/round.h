@@ -43,8 +43,9 @@ typedef struct pxi_round {
     pthread_cond_t resumed; /* ends PXI_ARBITER_WAIT */
     pxi_arbiter arbiter;
     pxi_yield yield;
-    bool is_yielding;   /* a thread is; only one does at a time */
-    uint64_t new_bytes; /* that workers have fetched for the first time */
+    bool is_yielding;    /* a thread is; only one does at a time */
+    uint64_t new_bytes;  /* that workers have fetched for the first time */
+    pxi_traffic traffic; /* if its nest is judged */
     pxi_round_end end;
     pxi_stop stop;
     pxi_bytes *stopped;              /* the result that contains it; NULL = none does */
@@ -62,6 +63,11 @@ void pxi_round_work (pxi_round *round);
 bool pxi_round_has_work (pxi_round *round);
 /* Return whether the branch can be closed. */
 bool pxi_round_is_over (pxi_round *round);
+/* Return the state of the round, `passed_ns` after the last survey of its nest. */
+pxi_prospect pxi_round_prospect (pxi_round *round, uint64_t passed_ns);
+/* If the round's workers are still fetching the program's runtime, let the local threads take their chunks. Return
+ * whether there are any. */
+bool pxi_round_recall (pxi_round *round);
 /* End the round early. The first reason stands, unless the later one is graver. */
 void pxi_round_stop (pxi_round *round, pxi_round_end end, const char *peer, pxi_stop why);
 /* For the task by which the core repeats a remote chunk on this host: let a local thread take the chunk. Return how

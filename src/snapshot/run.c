@@ -94,6 +94,7 @@ px_err pxi_loops_run (pxi_loops *loops, const pxi_loop_hosts *hosts, const px_lo
         return PX_ENOMEM;
     pxi_call *call = &of->call;
     *call = (pxi_call){.loop = &of->loop, .loops = loops, .hosts = *hosts, .nests = hosts->nests};
+    call->outermost = call;
     call->hosts.slots = hosts->slots ? hosts->slots : pxi_team_processors (loops->team);
     pxi_slots_fix (call->hosts.slots);
     const bool has_begun = pxi_loop_begin (&of->loop, def, call->hosts.slots);
@@ -148,6 +149,7 @@ static __attribute__ ((noinline)) void run_inner_call (pxi_loop *loop, pxi_site 
                      .hosts = outer->hosts,
                      .site = site,
                      .outer = outer,
+                     .outermost = outer->outermost,
                      .nests = true,
                      .unit_ns = unit_ns};
     call.hosts.is_forced = false;
@@ -165,6 +167,8 @@ static void run_nested (pxi_loop *loop, const pxi_loop *outer)
         loop->err = PX_ENOMEM;
         return;
     }
+    if (!loop->call->outermost->site->has_inner_loops)
+        loop->call->outermost->site->has_inner_loops = true;
     loop->loan = pxi_slot_lend (&loan);
     const double unit_ns = run_plainly (loop, site, pxi_site_unit_ns (site, loop));
     if (pxi_loop_left (loop)) {
@@ -177,6 +181,8 @@ static void run_nested (pxi_loop *loop, const pxi_loop *outer)
     const double work_ns = site->item_ns * (double)loop->n_items;
     if (pxi_payoff_is_brief (work_ns) && !site->confined_ns)
         loop->call->brief_ns += (uint64_t)work_ns;
+    if (work_ns > HINTED_NS)
+        pxi_judge_note_work (loop, work_ns);
     if (work_ns >= PXI_PAYOFF_MIN_NS)
         site->n_watched = (int64_t)(work_ns / WATCHED_NS);
     loop->loan = NULL;

@@ -5,6 +5,7 @@
 #include <pthread.h>
 
 #include "agent/monitor/levels.h"
+#include "snapshot/balance.h"
 #include "snapshot/homes.h"
 #include "snapshot/loop.h"
 #include "snapshot/payoff.h"
@@ -28,13 +29,17 @@ typedef struct pxi_site {
     _Atomic int64_t n_watched;    /* calls that may be long although they seem short */
     atomic_int n_paused;          /* calls that still stay local after a stop */
     atomic_bool needs_pause;      /* a round has stopped that began while items were running */
+    atomic_bool has_inner_loops;  /* it is an outermost loop, and its items have called loops */
+    _Atomic uint64_t nested_ns, nested_bytes; /* work and outputs of all their calls */
+    atomic_bool has_lost;                     /* time to other hosts, and a warning has said so */
     /* Under the lock of the sites. */
     int pause;            /* calls that stay local after the next stop */
     double alone_item_ns; /* item_ns of the last long call that stayed local */
     uint64_t n_stalled;   /* rounds at whose end a worker was waiting for pages */
     pxi_payoff payoff;
-    pxi_homes *homes; /* NULL = it has not been a branch */
-    pxi_yield yield;  /* after its last branch */
+    pxi_balance balance; /* of that nest */
+    pxi_homes *homes;    /* NULL = it has not been a branch */
+    pxi_yield yield;     /* after its last branch */
 } pxi_site;
 
 typedef struct pxi_sites {

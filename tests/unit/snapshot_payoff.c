@@ -191,15 +191,12 @@ Test (payoff, a_loop_that_has_gained_is_sent_until_it_loses_three_times)
         cr_assert_not (call (&payoff, 5 * COSTLY, 1.2));
 }
 
-Test (payoff, a_deep_recursion_needs_an_estimate_and_waits_after_a_loss)
+Test (payoff, a_deep_recursion_needs_an_estimate)
 {
     const pxi_outlook untimed = {.n_left = 8, .slots = 1};
     cr_assert (pxi_payoff_may_nest (&untimed, 0, 3));
     cr_assert_not (pxi_payoff_may_nest (&untimed, 0, 4));
     cr_assert (pxi_payoff_may_nest (&untimed, SECOND, 31));
-    cr_assert_float_eq (pxi_payoff_barred_ns (SECOND, 0.5 * SECOND, 2e6), 0, 1);
-    cr_assert_geq (pxi_payoff_barred_ns (1e3, 5e6, 2e6), 9e7);
-    cr_assert_leq (pxi_payoff_barred_ns (1e3, 100 * SECOND, 2e6), 2e8);
 }
 
 Test (payoff, local_threads_keep_the_last_chunks_only_if_they_can_share_them)

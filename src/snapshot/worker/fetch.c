@@ -388,6 +388,7 @@ static px_err ask_series (series *of, bool is_shared)
     of->question =
         (pxi_snapshot_question){.snapshot = visit->chunk->snapshot,
                                 .kind = is_shared ? PXI_ASK_SHARED : PXI_ASK_PAGES,
+                                .has_started = !is_shared && visit->worker->has_started,
                                 .trip_us = is_shared ? 0 : visit->copy->base->trip_ns / 1000};
     of->n_new_max = pxi_ahead_pages_in (ahead, ANSWER_NS, PXI_ANSWER_PAGES);
     of->next = of->n_asked = of->n_answered = 0;

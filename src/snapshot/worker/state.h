@@ -79,6 +79,7 @@ typedef struct pxi_worker {
     struct pxi_worker_waiter *waiters;
     struct pxi_point_name *points;
     uint32_t n_stalled;     /* visits */
+    bool has_started;       /* it has fetched the program's runtime */
     uint64_t n_oom_kills;   /* in the control group, before this job */
     uint64_t checked_bytes; /* size of the cache at the last check for room */
     /* free memory without which it is not filled again; 0 = it has had room */

@@ -167,6 +167,7 @@ px_err pxi_supply_begin (pxi_visit *visit)
     const uint64_t began_ns = pxi_worker_clock_ns ();
     const px_err err = begin (visit);
     visit->lag_ns = pxi_min (pxi_worker_clock_ns () - began_ns, STALLED_NS / 2);
+    visit->worker->has_started |= err == PX_OK;
     return err;
 }
 

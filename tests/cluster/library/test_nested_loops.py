@@ -185,6 +185,20 @@ def test_inner_loops_that_are_too_small_for_other_hosts_are_explained(cluster):
     assert warnings.count('its inner loops are too small') == 1, warnings
 
 
+@pytest.mark.parametrize('slots', [1, 2])
+def test_the_only_call_of_a_recursion_in_place_leaves_a_slow_worker_and_says_so(cluster, slots):
+    """The worker has a slot for every level. The first chunk alone has 9.6 MiB, so it must never get all of them."""
+    expected, warnings = run_case(cluster, 'in_place', '--px-slots', 8)
+    assert not warnings
+    worker = cluster.add(slots=16)
+    run('tc', 'qdisc', 'add', 'dev', worker.interface.port, *'root tbf rate 20mbit burst 64kb latency 50ms'.split(),
+        check=True)
+    found, warnings = run_case(cluster, 'in_place', 'waits', '--px-slots', slots)
+    assert found == expected
+    assert re.findall("the loop '(.*?)' and its inner loops stay on this host", warnings) == ['rewrite'], warnings
+    assert 0 < worker.received_bytes() < 8 * MIB
+
+
 def test_a_fortran_nest_is_a_tree(cluster, placed, build, scratch):
     def count_moved(option):
         output, warnings, code = cluster.run(program=scratch / 'nested', options=option.split())

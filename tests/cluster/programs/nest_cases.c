@@ -11,7 +11,7 @@
 
 #include <peerexec/peerexec.h>
 
-enum { ITEMS = 8, ITEM_US = 30000, REQUESTS = 20, CHAIN_DEPTH = 12 };
+enum { ITEMS = 8, ITEM_US = 30000, REQUESTS = 20, CHAIN_DEPTH = 12, WORDS = 1 << 21 };
 
 static void need (int is_true)
 {
@@ -155,12 +155,57 @@ static void take_steps (size_t i, void *context, void *total)
         sum_of (wait_briefly, 2, NULL);
 }
 
-static long small_steps (char **unused)
+static void await_worker (void)
 {
     px_peer_other other = {0};
     while (!px_peer_others (px_default_peer (), &other, 1) || !other.slots)
         usleep (1000);
+}
+
+static long small_steps (char **unused)
+{
+    await_worker ();
     return sum_of (take_steps, 1, NULL);
+}
+
+typedef struct span {
+    uint64_t *words;
+    size_t n;
+} span;
+
+static void rewrite (span whole);
+
+static void rewrite_part (size_t i, void *context)
+{
+    const span *whole = context;
+    const size_t n_first = whole->n * 2 / 5;
+    rewrite (i ? (span){whole->words + n_first, whole->n - n_first}
+               : (span){whole->words, n_first});
+}
+
+/* Change all words, as a quicksort does, and then each of two parts. */
+static void rewrite (span whole)
+{
+    for (size_t i = 0; i < whole.n; i++)
+        whole.words[i] =
+            (whole.words[i] ^ whole.words[i] >> 29) * UINT64_C (0x9e3779b97f4a7c15) + i;
+    usleep ((useconds_t)(whole.n / 2));
+    need (whole.n < WORDS / 32 ||
+          !px_loop_for ("rewrite", 0, 2, rewrite_part, &whole,
+                        (px_memory[]){PX_WRITES_ANYWHERE (whole.words, whole.n), {0}}));
+}
+
+/* One outermost call. With an argument, it waits for a worker first. */
+static long in_place (char **waits)
+{
+    static uint64_t words[WORDS];
+    uint64_t sum = 0;
+    if (*waits)
+        await_worker ();
+    rewrite ((span){words, WORDS});
+    for (size_t i = 0; i < WORDS; i++)
+        sum = 31 * sum + words[i];
+    return (long)(sum >> 1);
 }
 
 int main (int argc, char **argv)
@@ -168,9 +213,10 @@ int main (int argc, char **argv)
     static const struct {
         const char *name;
         long (*run) (char **);
-    } cases[] = {{"plugins", plugins}, {"lost_buffers", lost_buffers},
-                 {"freed", freed},     {"sorted", sorted},
-                 {"chain", chain},     {"small_steps", small_steps}};
+    } cases[] = {{"plugins", plugins},  {"lost_buffers", lost_buffers},
+                 {"freed", freed},      {"sorted", sorted},
+                 {"chain", chain},      {"small_steps", small_steps},
+                 {"in_place", in_place}};
     size_t at = 0;
     px_start (&argc, &argv);
     px_nest_loops ();
