@@ -546,7 +546,7 @@ static void drop_lost (pxi_core *core, pxi_attempt_state *attempt, const pxi_ret
     count_extra (core, attempt);
     if (!why->run_ns)
         pxi_subtree_estimate (core, attempt);
-    if (subtask->n_attempts == 1)
+    if (subtask->n_attempts == 1 && (why->result != PXI_RESULT_CRASHED || subtask->job->nests))
         pxi_adopt_seek (core, attempt);
     pxi_branch_attempt_free (core, attempt);
     end_race (subtask);
@@ -777,7 +777,7 @@ static pxi_subtask *open_subtask (const pxi_core *core, uint64_t id)
     return subtask && !subtask->first ? subtask : NULL;
 }
 
-/* Its attempts count as no work and as no waste: most likely, one of them has just computed that outcome. */
+/* Count its attempts as no work and as no waste: most likely, one of them has just computed that outcome. */
 bool pxi_branch_known (pxi_core *core, uint64_t id)
 {
     pxi_subtask *subtask = open_subtask (core, id);

@@ -651,7 +651,7 @@ typedef struct pxi_orphans_message {
     uint64_t family;
     uint64_t reported_ns; /* SEEK: time since the family's master has last reported */
     pxi_orphan_list list;
-    /* Of ADOPT. */
+    /* Fields of ADOPT. */
     pxi_request_name name;
     pxi_key key;
     uint64_t new_family; /* as in pxi_attempt */

@@ -3,9 +3,9 @@
  * A subtask with orphans waits until they are known, and then for a slot at any peer. It has to be a run of its own,
  * because only its descendants may adopt them (core/orphans/adopt.c).
  *
- * A subtask that has crashed the process that ran it is not run where it could take others with it. It waits for another peer. If there is none, an
- * isolated executor here tries it, or else the peer where it crashed: its process may have been killed from outside.
- * After PXI_CRASHES_MAX crashes, that is its outcome.
+ * A subtask that has crashed the process that ran it is not run where it could take others with it. It waits for
+ * another peer. If there is none, an isolated executor here tries it, or else the peer where it crashed: its process
+ * may have been killed from outside. After PXI_CRASHES_MAX crashes, that is its outcome.
  *
  * Invariant: such a subtask goes back to its executor only if it may run there, because the executor never hands it
  * over again. pxi_branch_return (), the only way back, asks pxi_retry_keeps (). */

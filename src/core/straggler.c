@@ -3,9 +3,9 @@
  * Repeating an attempt needs three things.
  *
  * Evidence. Most of the job is done, at least SAMPLES_MIN run times of the same task are known, and the attempt is
- * older than their 95th percentile and than a multiple of their median. Or its worker answers no
- * question (core/members/handshake.c), or makes no progress (is_stuck ()). An attempt whose subtasks are being finished,
- * or are at other peers, is not late: only the nearest master judges.
+ * older than their 95th percentile and than a multiple of their median. Or its worker answers no question
+ * (core/members/handshake.c), or makes no progress (is_stuck ()). An attempt whose subtasks are being finished, or are
+ * at other peers, is not late: only the nearest master judges.
  *
  * A free slot: an idle slot here, or an offer in hand. A reservation is not enough, so a saturated cluster repeats
  * nothing. A master that cannot run the job itself asks for a slot when a worker is silent.

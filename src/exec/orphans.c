@@ -3,8 +3,8 @@
  *
  * To see each spawn, the thread sets ALERT_ADOPTS, which turns off the inline paths. That costs more than the tasks of
  * a fine-grained tree, so a thread spends only a small part of its time on it. In between it runs inline again, and
- * then catches up with the subtasks that still wait. These are the large ones. Any subtask that leaves is looked up, too
- * (away.c). A missed orphan costs only time.
+ * then catches up with the subtasks that still wait. These are the large ones. Any subtask that leaves is looked up,
+ * too (away.c). A missed orphan costs only time.
  *
  * Threads: a table does not change, except for its atomic fields. */
 #include "exec/orphans.h"

@@ -9,7 +9,8 @@
     programs; NEED_...: of those with needs; REQUEST_...: of those with requests; PROCESSOR_...: of those that compare
     results; HEIR_...: of those with copies; ONCE_...: of those whose subtasks start at most once; FILE_...: of those
     with large files; DATA_...: of those with results that stay; USERS_...: of those with several users; MIX_...:
-    of those whose users need different resources; TREES_...: of those with trees of forks), seed of a world that is red without it, what is taken away */
+    of those whose users need different resources; TREES_...: of those with trees of forks),
+    seed of a world that is red without it, what is taken away */
 #define PX_MUTANTS(X)                                                                              \
     X (TREES_WAITING_LATE, 20, "an attempt that waits for its subtasks is not late")               \
     X (TREES_RESULT_NOT_KEPT, 17, "a worker keeps results in case their master is lost")           \

@@ -169,7 +169,7 @@ def named(project, kind):
 
 def checkers_exist(project):
     files = ('check.c', 'custody.c', 'sweep.c', 'thrift.c', 'program.c', 'need.c', 'requests.c', 'verify.c', 'heirs.c',
-             'journal.c', 'starts.c', 'files.c', 'data.c', 'resources.c', 'idle.c', 'mail.c')
+             'journal.c', 'starts.c', 'files.c', 'data.c', 'resources.c', 'idle.c', 'mail.c', 'work.c')
     said = ''.join(project.read('src/sim', name) for name in files)
     for name in named(project, 'checker'):
         if f'"{name}: ' not in said:

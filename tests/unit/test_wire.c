@@ -87,7 +87,7 @@ SPOIL (no_from, in->has_from = false)
 SPOIL (no_incarnation, in->from_incarnation = 0)
 SPOIL (no_to, in->has_to = false)
 SPOIL (kind_0, in->kind = 0)
-SPOIL (kind_28, in->kind = PXI_MESSAGE_LAST + 1)
+SPOIL (kind_29, in->kind = PXI_MESSAGE_LAST + 1)
 SPOIL (kind_big, in->kind = UINT32_MAX)
 SPOIL (no_probe, in->probe = 0)
 SPOIL (no_job, in->job_origin = 0)
@@ -196,7 +196,7 @@ static const wrong wrongs[] = {
     {"incarnation", PXI_LEAVE, no_incarnation},
     {"receiver", PXI_LEAVE, no_to},
     {"type 0", PXI_LEAVE, kind_0},
-    {"type 28", PXI_LEAVE, kind_28},
+    {"type 29", PXI_LEAVE, kind_29},
     {"type 4294967295", PXI_LEAVE, kind_big},
     {"probe", PXI_BUSY, no_probe},
     {"job", PXI_PROBE, no_job},

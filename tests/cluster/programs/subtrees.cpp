@@ -1,5 +1,5 @@
-/* subtrees WAY: a task below the root starts three leaves in one of four ways, and waits for the witness before it joins
- * them. subtrees list N: each task forks the rest of a list, and computes one element. */
+/* subtrees WAY: a task below the root starts three leaves in one of four ways, and waits for the witness before it
+ * joins them. subtrees list N: each task forks the rest of a list, and computes one element. */
 #include <peerexec/peerexec.hpp>
 
 #include <cstdio>
