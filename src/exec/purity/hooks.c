@@ -185,6 +185,9 @@ static double hook_real_drand48 (void)
 
 /* ---- installing ------------------------------------------------------------------------------- */
 
+enum { N_PLACES = 2048, HASHED_LETTERS = 8 };
+static_assert (4 * N_HOOKS <= N_PLACES);
+
 /* One pass over the loaded files. */
 typedef struct installing {
     uint64_t n_loads;
@@ -192,6 +195,7 @@ typedef struct installing {
     uintptr_t allocator, clock; /* functions that this library calls with its locks held */
     const struct dl_phdr_info *object;
     pxi_import_fn *take;
+    uint16_t by_name[N_PLACES]; /* hash table of 1 + the number of each hook */
     bool is_imported[N_HOOKS];
     bool is_outdated;
 } installing;
@@ -217,27 +221,38 @@ static bool is_exempt (const installing *in, const struct dl_phdr_info *object)
                             pxi_segment_at (object, PT_LOAD, (uintptr_t)hooks));
 }
 
-/* Return the number of a hook; N_HOOKS = there is none for this import. */
-static size_t find_hook (const pxi_import *import)
+/* Return the place of a name in the table of hooks, or else a free one. A process has some 10,000 imports. */
+static size_t place_of (const installing *in, const char *name)
 {
-    size_t index = import->is_copy ? N_HOOKS : 0;
-    while (index < N_HOOKS && (hooks[index].name[0] != import->name[0] ||
-                               strcmp (hooks[index].name, import->name) != 0))
-        index++;
-    return index;
+    size_t at = 0;
+    for (size_t i = 0; i < HASHED_LETTERS && name[i]; i++)
+        at = 31 * at + (unsigned char)name[i];
+    for (;; at++) {
+        const size_t entry = in->by_name[at % N_PLACES];
+        if (!entry || strcmp (hooks[entry - 1].name, name) == 0)
+            return at % N_PLACES;
+    }
+}
+
+/* Return the number of a hook; N_HOOKS = there is none for this import. */
+static size_t find_hook (const installing *in, const pxi_import *import)
+{
+    const size_t entry = import->is_copy ? 0 : in->by_name[place_of (in, import->name)];
+    return entry ? entry - 1 : N_HOOKS;
 }
 
 static void note_import (void *context, const pxi_import *import)
 {
-    const size_t index = find_hook (import);
+    installing *in = context;
+    const size_t index = find_hook (in, import);
     if (index < N_HOOKS)
-        ((installing *)context)->is_imported[index] = true;
+        in->is_imported[index] = true;
 }
 
 static void redirect_import (void *context, const pxi_import *import)
 {
     const installing *in = context;
-    const size_t index = find_hook (import);
+    const size_t index = find_hook (in, import);
     if (index == N_HOOKS)
         return;
     const uintptr_t replacement =
@@ -289,8 +304,12 @@ static void find_originals (installing *in)
 bool pxi_hooks_install (void)
 {
     bool is_installed = true;
+    if (all.n_loads == pxi_loads_count ())
+        return true;
     for (installing in = {0}; is_installed && all.n_loads != (in.n_loads = pxi_loads_count ());) {
         const bool is_dynamic = pxi_imports_function ("open");
+        for (size_t i = 0; i < N_HOOKS; i++)
+            in.by_name[place_of (&in, hooks[i].name)] = (uint16_t)(i + 1);
         find_originals (&in);
         in.take = redirect_import;
         pthread_mutex_lock (&all.lock);
