@@ -55,7 +55,8 @@ enum {
     /* known to be at a peer, beside those in its record; others are brought again */
     PXI_PROGRAMS_MAX = 64,
     /* peers that get the program of one job at once: they share its sender's link */
-    PXI_SPREAD_MAX = 8,
+    PXI_SPREAD_SENT_MAX = 8,
+    PXI_SPREAD_MAX = 32, /* the same, with those that have it and do not offer slots yet */
     /* peers whose answers to one job are kept; others are judged by their records */
     PXI_BYSTANDERS_MAX = 64,
     PXI_DEVICES_MAX = 16,         /* of one peer: hosts with more are rare, and may run two peers */

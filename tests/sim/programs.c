@@ -64,7 +64,7 @@ Test (programs, of_usual_size_run_everywhere_soon)
     uint64_t ns = last_host_begins_ns (3, MB / 10, true);
     cr_expect_leq (ns, 50 * PXI_MS, "3 hosts: %.3f s", (double)ns / 1e9);
     ns = last_host_begins_ns (HOSTS_MAX, MB / 10, true);
-    cr_expect_leq (ns, 200 * PXI_MS, "%d hosts: %.3f s", HOSTS_MAX, (double)ns / 1e9);
+    cr_expect_leq (ns, 80 * PXI_MS, "%d hosts: %.3f s", HOSTS_MAX, (double)ns / 1e9);
 }
 
 /* The same hosts, whose owners take none: the job runs alone. */

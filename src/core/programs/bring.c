@@ -447,6 +447,18 @@ static void miss_no_more (pxi_program *program, const pxi_part_message *part)
     }
 }
 
+/* Answer the sender's probes again: its link is free for other peers while an executor starts here. */
+static void tell_arrived (pxi_core *core, const pxi_program *program, const pxi_peer *sender)
+{
+    for (uint32_t i = 0; i < program->n_waiting; i++) {
+        if (program->waiting[i].peer == sender->record.id)
+            SEND (core, sender, PXI_BUSY,
+                  .busy = {.probe = program->waiting[i].probe,
+                           .coming_module = program->module,
+                           .is_reserved = true});
+    }
+}
+
 static void take_part (pxi_core *core, pxi_program *program, const pxi_peer *from,
                        const pxi_message *part)
 {
@@ -469,6 +481,7 @@ static void take_part (pxi_core *core, pxi_program *program, const pxi_peer *fro
         return;
     }
     pxi_timer_set (core, &program->timer, part_lost, program, core->now_ns + TRIED_WITHIN_NS);
+    tell_arrived (core, program, from);
     SAY (core, "program from %s -> tried", pxi_core_name (from));
 }
 

@@ -57,6 +57,7 @@ typedef struct pxi_job_spread {
     uint32_t n;
     uint64_t look_ns;                  /* no further peer is looked for before */
     pxi_asked_peer to[PXI_SPREAD_MAX]; /* asked again from until_ns on */
+    uint32_t n_arrived; /* the first entries: they have the file, and start an executor */
 } pxi_job_spread;
 
 /* True if the module is here, as far as the core knows. */

@@ -3,8 +3,9 @@
  * Subtasks go only to peers that have the program (core/pick.c). While some wait, the master also asks peers that lack
  * it and say that they take programs. Such a probe has no subtask: the peer answers BUSY, gets the file
  * (core/programs/bring.c), and then offers slots for the job, by which the master knows that the program is there.
- * Until then the master asks again before its reservation lapses. PXI_SPREAD_MAX peers of a job get the file at the
- * same time, because they share the master's link; each one that has it makes room for the next, and may pass it on.
+ * Until then the master asks again before its reservation lapses. PXI_SPREAD_SENT_MAX peers of a job get the file at
+ * the same time, because they share the master's link. Each one that has it says BUSY again, which makes room for the
+ * next, and may pass it on.
  *
  * Untrusted peers, and peers whose owner takes no programs, are not asked. A peer that cannot run the program
  * is not asked before the time that its answer states.
@@ -106,6 +107,10 @@ static void remove_entry (pxi_job *job, uint32_t at)
 {
     if (at >= job->spread->n)
         return;
+    if (at < job->spread->n_arrived) {
+        job->spread->to[at] = job->spread->to[--job->spread->n_arrived];
+        at = job->spread->n_arrived;
+    }
     job->spread->to[at] = job->spread->to[--job->spread->n];
     job->spread->look_ns = 0;
 }
@@ -123,7 +128,7 @@ void pxi_spread_end (pxi_core *core, pxi_job *job)
         if (peer)
             pxi_place_decline (core, peer, job->id, 0, job->spread->to[i].probe);
     }
-    job->spread->n = 0;
+    job->spread->n = job->spread->n_arrived = 0;
 }
 
 bool pxi_spread_wants (const pxi_job *job)
@@ -176,6 +181,13 @@ static void ask_again (pxi_core *core, pxi_job *job)
     }
 }
 
+static bool has_room (const pxi_job *job)
+{
+    const pxi_job_spread *spread = job->spread;
+    PXI_ASSERT (spread->n_arrived <= spread->n);
+    return spread->n < PXI_SPREAD_MAX && spread->n - spread->n_arrived < PXI_SPREAD_SENT_MAX;
+}
+
 /* Ask further peers. The walk through the view begins at a random place, and only if there is a peer to ask. */
 static void ask_more (pxi_core *core, pxi_job *job)
 {
@@ -184,7 +196,7 @@ static void ask_more (pxi_core *core, pxi_job *job)
         n += may_take (core, job, core->view[i]) &&
              entry_of (job, core->view[i]->record.id) == job->spread->n;
     uint32_t from = n ? (uint32_t)pxi_prng_below (&core->prng, core->n_view) : 0;
-    for (uint32_t i = 0; i < core->n_view && n && job->spread->n < PXI_SPREAD_MAX; i++) {
+    for (uint32_t i = 0; i < core->n_view && n && has_room (job); i++) {
         pxi_peer *peer = core->view[(from + i) % core->n_view];
         if (!may_take (core, job, peer) || entry_of (job, peer->record.id) < job->spread->n)
             continue;
@@ -199,7 +211,7 @@ static void ask_more (pxi_core *core, pxi_job *job)
 void pxi_spread_seek (pxi_core *core, pxi_job *job)
 {
     ask_again (core, job);
-    if (job->spread->n < PXI_SPREAD_MAX && core->now_ns >= job->spread->look_ns &&
+    if (has_room (job) && core->now_ns >= job->spread->look_ns &&
         core->now_ns >= job->estimate.home_until_ns && !core->draining) {
         job->spread->look_ns = core->now_ns + LOOK_NS;
         ask_more (core, job);
@@ -224,6 +236,21 @@ static void take_back (pxi_core *core, pxi_peer *from, const pxi_cannot_message 
         refuse (core, from, job->module, cannot->pause_ns);
         pxi_bystander_cannot (job, from, cannot->err);
         remove_entry (job, at);
+        core->seek_pending = true;
+    }
+}
+
+static void heard_arrived (pxi_core *core, const pxi_peer *from, uint64_t probe)
+{
+    PXI_LIST_EACH_OF (pxi_job, job, in_core, &core->all_jobs) {
+        pxi_job_spread *spread = job->spread;
+        const uint32_t at = entry_of (job, from->record.id);
+        if (at < spread->n_arrived || at == spread->n || spread->to[at].probe != probe)
+            continue;
+        const pxi_asked_peer entry = spread->to[at];
+        spread->to[at] = spread->to[spread->n_arrived];
+        spread->to[spread->n_arrived++] = entry;
+        spread->look_ns = 0;
         core->seek_pending = true;
     }
 }
@@ -261,6 +288,8 @@ bool pxi_spread_answered (pxi_core *core, pxi_peer *from, const pxi_probe *probe
         if (message->cannot.err != PX_ENOBODY) /* else core/fit.c keeps it */
             refuse (core, from, job->module, message->cannot.pause_ns);
         remove_entry (job, entry_of (job, from->record.id));
+    } else if (message->kind == PXI_BUSY && !probe && message->busy.coming_module) {
+        heard_arrived (core, from, message->busy.probe);
     } else if (message->kind == PXI_BUSY && probe && probe->spreads) {
         return !job || heard_busy (core, from, job, &message->busy);
     }
