@@ -546,7 +546,7 @@ static void drop_lost (pxi_core *core, pxi_attempt_state *attempt, const pxi_ret
     count_extra (core, attempt);
     if (!why->run_ns)
         pxi_subtree_estimate (core, attempt);
-    if (subtask->n_attempts == 1 && (why->result != PXI_RESULT_CRASHED || subtask->job->nests))
+    if (subtask->n_attempts == 1)
         pxi_adopt_seek (core, attempt);
     pxi_branch_attempt_free (core, attempt);
     end_race (subtask);
@@ -661,7 +661,8 @@ void pxi_branch_result (pxi_core *core, pxi_attempt_state *attempt, const pxi_re
         pxi_verify_result (core, attempt, returned);
         return;
     }
-    if (returned->run_ns)
+    attempt->returns = true;
+    if (returned->run_ns || returned->beyond_ns > 0)
         attempt->spent_ns = pxi_add_signed (returned->run_ns, returned->beyond_ns);
     subtask->job->nests |= returned->beyond_ns > 0;
     if (subtask->spec.resources.cpus)

@@ -98,7 +98,7 @@ static bool may_have_subtasks (const pxi_attempt_state *attempt)
 {
     const pxi_job *job = attempt->subtask->job;
     return job->nests || (attempt->subtask->state == SUBTASK_AWAY && !attempt->runs_ns &&
-                          !job->straggler->n_samples);
+                          !attempt->returns && !job->straggler->n_samples);
 }
 
 uint64_t pxi_subtree_family (const pxi_core *core, const pxi_attempt_state *attempt)

@@ -781,17 +781,26 @@ void pxi_worker_forget_peer (pxi_core *core, pxi_peer *peer)
     core->slots_pending = true;
 }
 
+/* Tell the master that a run ends unfinished. Its slot time shows that it had subtasks, which may be adopted. */
+static void hand_back (pxi_core *core, pxi_run *run, pxi_result result)
+{
+    const uint64_t spent_ns = pxi_subtree_spent_ns (core, run, run->tree.own_ns);
+    const pxi_returned returned = {
+        .key = run->spec.key,
+        .result = result,
+        .beyond_ns = (int64_t)pxi_max (spent_ns, pxi_subtree_of (core, run).waits)};
+    if (run->master)
+        pxi_sent_send (core, run->master, &returned, 1, 0);
+    run->tree.is_lost = run->tree.family != 0;
+    pxi_worker_stop (core, run);
+}
+
 void pxi_worker_hand_back (pxi_core *core)
 {
-    PXI_LIST_EACH_OF_SAFE (pxi_run, run, in_core, &core->all_runs) {
-        pxi_returned returned = {.key = run->spec.key, .result = PXI_RESULT_RETURNED};
-        if (!run->waits)
-            returned.result = pxi_once_unless (&run->spec, PXI_RESULT_RETURNED);
-        if (run->master)
-            pxi_sent_send (core, run->master, &returned, 1, 0);
-        run->tree.is_lost = run->tree.family != 0;
-        pxi_worker_stop (core, run);
-    }
+    PXI_LIST_EACH_OF_SAFE (pxi_run, run, in_core, &core->all_runs)
+        hand_back (core, run,
+                   run->waits ? PXI_RESULT_RETURNED
+                              : pxi_once_unless (&run->spec, PXI_RESULT_RETURNED));
 }
 
 void pxi_worker_vacate (pxi_core *core)
@@ -807,11 +816,7 @@ void pxi_worker_vacate (pxi_core *core)
         }
         SAY (core, "the host's owner stays -> s%llu.%u handed back to %s", SAY_KEY (run->spec.key),
              pxi_core_name (run->master));
-        const pxi_returned returned = {
-            .key = run->spec.key, .result = run->waits ? PXI_RESULT_RETURNED : PXI_RESULT_LOST};
-        pxi_sent_send (core, run->master, &returned, 1, 0);
-        run->tree.is_lost = true;
-        pxi_worker_stop (core, run);
+        hand_back (core, run, run->waits ? PXI_RESULT_RETURNED : PXI_RESULT_LOST);
     }
 }
 
