@@ -31,8 +31,8 @@ template <class Self, bool loads> class archive : public archive_base
   public:
     using is_loading = std::bool_constant<loads>;
     using is_saving = std::bool_constant<!loads>;
-    size_t n_pointers = 0;     /* that lead to the current value */
-    bool has_pointers = false; /* in the values so far */
+    size_t n_pointers = 0;   /* that lead to the current value */
+    bool may_change = false; /* some value so far could, although it is constant */
     template <class... T> Self &operator() (T &&...values)
     {
         Self &self = static_cast<Self &> (*this);
@@ -266,7 +266,6 @@ template <class Archive, class T> void transfer_unique (Archive &archive, std::u
 {
     char has_object = owner != nullptr;
     archive (has_object);
-    archive.has_pointers = true;
     if constexpr (Archive::is_loading::value) {
         if (has_object != (owner != nullptr))
             owner = has_object ? std::make_unique<T> () : nullptr;
@@ -280,11 +279,26 @@ template <class Archive, class T> void transfer_unique (Archive &archive, std::u
     archive.n_pointers--;
 }
 
+/* Return whether T could have a mutable member, or own what a pointer leads to. Its serialized parts tell for themselves. */
+template <class T> constexpr bool may_change ()
+{
+    constexpr kind of = kind_of<T> ();
+    if constexpr (std::is_array_v<T>)
+        return may_change<std::remove_cv_t<std::remove_extent_t<T>>> ();
+    else if constexpr (of == kind::container || of == kind::array)
+        return may_change<std::remove_cv_t<typename T::value_type>> ();
+    else
+        return !std::is_scalar_v<T> && !std::is_empty_v<T> && !has<complex_number, T> &&
+               of != kind::table && of != kind::tuple && of != kind::optional &&
+               of != kind::variant && of != kind::adaptor;
+}
+
 template <class Archive, class T>
 void transfer ([[maybe_unused]] Archive &archive, [[maybe_unused]] T &value)
 {
     constexpr kind of = kind_of<T> ();
     constexpr bool loads = Archive::is_loading::value;
+    archive.may_change |= may_change<T> ();
     if constexpr (of == kind::raw && std::is_empty_v<T>) {
         archive (char ()); /* its own byte may belong to a neighbour; each value has at least one */
     } else if constexpr (of == kind::raw) {

@@ -136,7 +136,9 @@ struct frame : frame_of<result_of<F, Args...>>,
     static constexpr bool is_costed = has<cost_of, F, Args...>;
     /* To be the origin of an exception, the parts must survive the call. The library's own steps only read them. */
     static constexpr bool is_read_only = has<verb_of, F> || leaves_intact<F, Args...> ();
-    static constexpr bool runs_on_copy = !is_read_only && is_cheap_to_copy<F, Args...>;
+    static constexpr bool runs_on_copy = !has<verb_of, F> && is_cheap_to_copy<F, Args...> &&
+                                         (!is_read_only || may_change<F> () ||
+                                          (may_change<typename shipped_as<Args>::type> () || ...));
     using shipped_parts = parts_of<F, typename shipped_as<Args>::type...>;
     parts_of<F, Args...> parts;
 
@@ -183,6 +185,7 @@ struct frame : frame_of<result_of<F, Args...>>,
     {
         parts.use ([&] (const F &function, const Args &...arguments) {
             detail::save_whole<F> (to, function);
+            to.may_change &= !has<verb_of, F>; /* all items of a loop get the same function */
             (detail::save_whole<typename shipped_as<Args>::type> (to, arguments), ...);
         });
     }
@@ -199,7 +202,7 @@ struct frame : frame_of<result_of<F, Args...>>,
     }
 
     /* Return the recipe that repeats this call; empty = there is none, or no other host can need it. A function can
-     * change what a constant argument points to. */
+     * change the mutable members of a constant argument, and what it points to. */
     std::string as_origin (bool has_run) noexcept
     {
         const px_task *const running = current_task ();
@@ -207,7 +210,7 @@ struct frame : frame_of<result_of<F, Args...>>,
             return {};
         return write_recipe ([&] (writer &to) {
             save_parts (to);
-            return has_run && to.has_pointers ? nullptr : replay;
+            return has_run && !runs_on_copy && to.may_change ? nullptr : replay;
         });
     }
 
