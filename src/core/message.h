@@ -383,7 +383,7 @@ typedef struct pxi_report { /* of one attempt in hand, worker to master */
 typedef struct pxi_orphan {
     uint64_t key; /* first half of its name */
     uint64_t holder, family;
-    uint32_t work_ms; /* that it saves; UINT32_MAX = it still runs */
+    uint32_t order; /* rises with the time at which its master has sent it */
 } pxi_orphan;
 
 typedef struct pxi_orphan_list {
@@ -639,10 +639,13 @@ typedef enum pxi_orphans_word {
     PXI_ORPHANS_SEEK = 1, /* to all peers: the sender is the family's guardian. What is there? */
     PXI_ORPHANS_LIST = 2, /* to a SEEK */
     PXI_ORPHANS_ASK = 3,  /* to its guardian or master: is the family still wanted? */
-    PXI_ORPHANS_UNWANTED = 4, /* to an ASK */
-    PXI_ORPHANS_WANTED = 5,   /* to an ASK: its results are */
-    PXI_ORPHANS_AWAITED = 6,  /* to an ASK: its runs are, too, because an adopter may still come */
-    PXI_ORPHANS_ADOPT = 7,    /* to a holder: the orphan of this name is now the attempt `key` */
+    PXI_ORPHANS_ASK_RUNNING = 4, /* the same, by a peer where orphans of it run */
+    /* Answers to these. */
+    PXI_ORPHANS_UNWANTED = 5,
+    PXI_ORPHANS_WANTED = 6,    /* its results are */
+    PXI_ORPHANS_AWAITED = 7,   /* its runs are, too, because an adopter may still come */
+    PXI_ORPHANS_MAKE_ROOM = 8, /* the same, but one is to be stopped: the adopter finds no slot */
+    PXI_ORPHANS_ADOPT = 9,     /* to a holder: the orphan of this name is now the attempt `key` */
 } pxi_orphans_word;
 
 typedef struct pxi_orphans_message {

@@ -782,7 +782,7 @@ void pxi_worker_forget_peer (pxi_core *core, pxi_peer *peer)
 }
 
 /* Tell the master that a run ends unfinished. Its slot time shows that it had subtasks, which may be adopted. */
-static void hand_back (pxi_core *core, pxi_run *run, pxi_result result)
+static void give_up (pxi_core *core, pxi_run *run, pxi_result result)
 {
     const uint64_t spent_ns = pxi_subtree_spent_ns (core, run, run->tree.own_ns);
     const pxi_returned returned = {
@@ -798,9 +798,9 @@ static void hand_back (pxi_core *core, pxi_run *run, pxi_result result)
 void pxi_worker_hand_back (pxi_core *core)
 {
     PXI_LIST_EACH_OF_SAFE (pxi_run, run, in_core, &core->all_runs)
-        hand_back (core, run,
-                   run->waits ? PXI_RESULT_RETURNED
-                              : pxi_once_unless (&run->spec, PXI_RESULT_RETURNED));
+        give_up (core, run,
+                 run->waits ? PXI_RESULT_RETURNED
+                            : pxi_once_unless (&run->spec, PXI_RESULT_RETURNED));
 }
 
 void pxi_worker_vacate (pxi_core *core)
@@ -816,7 +816,7 @@ void pxi_worker_vacate (pxi_core *core)
         }
         SAY (core, "the host's owner stays -> s%llu.%u handed back to %s", SAY_KEY (run->spec.key),
              pxi_core_name (run->master));
-        hand_back (core, run, run->waits ? PXI_RESULT_RETURNED : PXI_RESULT_LOST);
+        give_up (core, run, run->waits ? PXI_RESULT_RETURNED : PXI_RESULT_LOST);
     }
 }
 

@@ -801,6 +801,7 @@ static pxi_item *set_outcome (pxi_pool *pool, pxi_item *item, pxi_cmd_complete *
     if (!alone && pxi_chain_decode (command->outcome.chain, &chain) == PX_OK)
         add_shares (run, chain.shares, chain.n_shares);
     item->bound = chain.bound;
+    run->has_written |= chain.has_written;
     if (chain.bound)
         pxi_purity_hear_bound (pool);
     run->scheduling_ns += chain.scheduling_ns;

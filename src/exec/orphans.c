@@ -110,11 +110,13 @@ static uint64_t key_of (uint32_t task, const void *input, size_t size)
     return hash_of (pxi_mix64 (task + 1), input, size) * TASK_CLASSES + task % TASK_CLASSES;
 }
 
-/* Memoized subtasks are found by their homes. The inputs of the library's own modules refer to their master. */
+/* Memoized subtasks are found by their homes. The inputs of the library's own modules refer to their master. A run that
+ * has written a file does so again when it is repeated, which may undo what later subtasks have written. */
 static bool is_adoptable (const pxi_pool *pool, const pxi_item *item)
 {
     const pxi_open_branch *branch = item->typed ? NULL : item->branch;
-    return pool->purity && !item->is_proxied && !pxi_item_is_handed (item) &&
+    return pool->purity && !pxi_item_run (item)->has_written && !item->is_proxied &&
+           !pxi_item_is_handed (item) &&
            !(branch && (branch->once || branch->reuses || branch->range || branch->is_step));
 }
 

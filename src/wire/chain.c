@@ -117,6 +117,7 @@ pxi_bytes *pxi_chain_encode (const pxi_chain *chain)
     size_t n_requests = at_most (PXI_POINTS_MAX, chain->n_requests);
     pxi_arena_init (&arena, UNPACK_MAX);
     out.has_bound = out.bound = chain->bound;
+    out.has_has_written = out.has_written = chain->has_written;
     SET (&out, scheduling_ns, chain->scheduling_ns);
     SET (&out, duplicate_ns, chain->duplicate_ns);
     SET (&out, next_s, chain->next_s);
@@ -247,6 +248,7 @@ static px_err take (const Pxi__Wire__Chain *in, pxi_chain *chain)
         failures_size + shares_size + points_size + answers_size + texts_size (in) + in->thrown.len;
     chain->n_failures_dropped = in->n_failures_dropped;
     chain->bound = in->bound != 0;
+    chain->has_written = in->has_written != 0;
     chain->scheduling_ns = in->scheduling_ns;
     chain->duplicate_ns = in->duplicate_ns;
     chain->next_s = in->next_s;

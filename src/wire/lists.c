@@ -166,7 +166,7 @@ void pxi_set_orphans (pxi_arena *arena, pxi_orphan_list list, bool always, envel
     SET_COLUMN (out->orphans, keys, arena, list.n, list.items[at].key);
     SET_COLUMN (out->orphans, holders, arena, list.n, list.items[at].holder);
     SET_COLUMN (out->orphans, families, arena, list.n, list.items[at].family);
-    SET_COLUMN (out->orphans, work_ms, arena, list.n, list.items[at].work_ms);
+    SET_COLUMN (out->orphans, orders, arena, list.n, list.items[at].order);
 }
 
 void pxi_set_results (pxi_arena *arena, const pxi_returned *results, size_t n, envelope *out)
@@ -403,7 +403,7 @@ px_err pxi_take_orphans (const envelope *all, pxi_decoded *decoded, pxi_orphan_l
     const size_t n = in ? in->n_keys : 0;
     CHECK (n <= PXI_ORPHANS_MAX, "it contains %zu orphans, but the limit is %d", n,
            PXI_ORPHANS_MAX);
-    CHECK (!in || (in->n_holders == n && in->n_families == n && in->n_work_ms == n),
+    CHECK (!in || (in->n_holders == n && in->n_families == n && in->n_orders == n),
            "it contains %zu orphans, but another number of their fields", n);
     if (!n)
         return PX_OK;
@@ -413,7 +413,7 @@ px_err pxi_take_orphans (const envelope *all, pxi_decoded *decoded, pxi_orphan_l
     TAKE_COLUMN (in, keys, items, key);
     TAKE_COLUMN (in, holders, items, holder);
     TAKE_COLUMN (in, families, items, family);
-    TAKE_COLUMN (in, work_ms, items, work_ms);
+    TAKE_COLUMN (in, orders, items, order);
     *list = (pxi_orphan_list){items, (uint32_t)n};
     return PX_OK;
 }

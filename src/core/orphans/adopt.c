@@ -5,7 +5,8 @@
  *
  * Only the descendants of the repeated subtask get its list. Others may have equal inputs, but other global variables.
  *
- * Invariant: each list is sorted, the most valuable orphan first. */
+ * Invariant: each list is sorted by the order in which its subtasks were sent. In a tree, the first are the largest. A
+ * choice by run time would favour some outcomes of random trials. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,6 +19,7 @@
 
 enum {
     FRESH_HANDSHAKES = 3, /* for which a search need not be repeated */
+    SLOT_HANDSHAKES = 12, /* least wait for a slot before an orphan has to make room */
     INHERITED_MAX = 256,  /* orphans that a run passes on with each subtask */
 };
 
@@ -25,6 +27,8 @@ typedef struct search {
     pxi_list in_all, in_subtask;
     pxi_subtask *subtask;
     uint64_t family, began_ns;
+    uint64_t
+        room_ns; /* since then the next attempt waits for a slot, with no orphan stopped for it */
     uint32_t attempt;   /* number of the attempt whose orphans they are */
     uint64_t age_ns;    /* of that attempt: the next one needs no longer to come as far */
     uint32_t n_awaited; /* answers */
@@ -58,11 +62,11 @@ static uint32_t append (pxi_orphan *to, uint32_t n, uint32_t n_most, pxi_orphan_
     return n;
 }
 
-static int by_value (const void *a, const void *b)
+static int by_order (const void *a, const void *b)
 {
     const pxi_orphan *x = a, *y = b;
-    if (x->work_ms != y->work_ms)
-        return x->work_ms > y->work_ms ? -1 : 1;
+    if (x->order != y->order)
+        return x->order < y->order ? -1 : 1;
     if (x->key != y->key)
         return x->key < y->key ? -1 : 1;
     return (x->holder > y->holder) - (x->holder < y->holder);
@@ -80,8 +84,8 @@ static void merge (pxi_core *core, search *of, uint64_t holder, pxi_orphan_list 
             all[n++] = of->found.items[i];
     }
     for (uint32_t i = 0; i < more.n; i++)
-        all[n++] = (pxi_orphan){more.items[i].key, holder, of->family, more.items[i].work_ms};
-    qsort (all, n, sizeof *all, by_value);
+        all[n++] = (pxi_orphan){more.items[i].key, holder, of->family, more.items[i].order};
+    qsort (all, n, sizeof *all, by_order);
     n = pxi_min (n, PXI_ORPHANS_MAX);
     pxi_orphan *items = list_new (core, n);
     if (!items)
@@ -117,7 +121,7 @@ static void ask_all (pxi_core *core, search *one, const pxi_attempt_state *attem
                                       .family = one->family,
                                       .reported_ns = core->now_ns -
                                                      pxi_max (attempt->runs_ns, attempt->sent_ns)};
-    one->began_ns = core->now_ns;
+    one->began_ns = one->room_ns = core->now_ns;
     one->attempt = attempt->number;
     one->age_ns = core->now_ns - attempt->sent_ns;
     one->n_awaited = 0;
@@ -189,11 +193,18 @@ void pxi_adopt_end (pxi_core *core, pxi_subtask *subtask, uint64_t family)
     }
 }
 
-pxi_orphans_word pxi_adopt_wish (const pxi_core *core, uint64_t family)
+/* Orphans may hold all slots, and run until their adopter cancels them, as in a search for the first result. */
+pxi_orphans_word pxi_adopt_wish (pxi_core *core, uint64_t family, bool has_orphans)
 {
-    const search *one = search_find (core, family);
+    search *one = search_find (core, family);
     if (!one)
         return PXI_ORPHANS_UNWANTED;
+    const uint64_t patience_ns = pxi_max (one->age_ns, SLOT_HANDSHAKES * core->handshake_ns);
+    if (has_orphans && one->subtask->state == SUBTASK_RETRY &&
+        core->now_ns - one->room_ns > patience_ns) {
+        one->room_ns = core->now_ns;
+        return PXI_ORPHANS_MAKE_ROOM;
+    }
     const bool has_passed =
         PXI_LIST_FIND (const pxi_attempt_state, next, in_subtask, &one->subtask->attempts,
                        next->number > one->attempt && core->now_ns - next->sent_ns > one->age_ns);
@@ -214,7 +225,8 @@ void pxi_adopt_free_all (pxi_core *core)
 static pxi_orphan_list list_for (pxi_core *core, const pxi_subtask *subtask)
 {
     const pxi_run *run = pxi_map_pointer (&core->runs, subtask->run);
-    const pxi_orphan_list inherited = run ? run->orphan.adoptable : (pxi_orphan_list){0};
+    const pxi_orphan_list inherited =
+        run && pxi_is_request (&subtask->spec.name) ? run->orphan.adoptable : (pxi_orphan_list){0};
     const bool has_any = inherited.n || !pxi_list_is_empty (&subtask->searches);
     pxi_orphan *items = has_any && !subtask->first && !subtask->spec.n_items
                             ? pxi_core_scratch (core, PXI_ORPHANS_MAX * sizeof *items)
@@ -230,8 +242,9 @@ static pxi_orphan_list list_for (pxi_core *core, const pxi_subtask *subtask)
 
 static bool has_same_list (const pxi_subtask *a, const pxi_subtask *b)
 {
-    return a == b || (a->run == b->run && pxi_list_is_empty (&a->searches) &&
-                      pxi_list_is_empty (&b->searches));
+    return a == b ||
+           (a->run == b->run && pxi_is_request (&a->spec.name) == pxi_is_request (&b->spec.name) &&
+            pxi_list_is_empty (&a->searches) && pxi_list_is_empty (&b->searches));
 }
 
 pxi_orphan_list pxi_adopt_attach (pxi_core *core, pxi_attempt *specs, uint32_t n)

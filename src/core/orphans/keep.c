@@ -26,14 +26,14 @@ enum {
     ASKS_PER_DETECTION = 2,
     RESULT_EXTRA = 400, /* bytes that a result takes beside its own, about */
 };
-#define WORTH_NS (10 * PXI_MS) /* slot time from which on a result is kept */
 
 typedef struct family {
     uint64_t id;
     pxi_job_id job;
     uint64_t master, guardian; /* guardian 0 = none */
     uint64_t wanted_ns, awaited_ns, asked_ns;
-    bool has_runs; /* during a tick */
+    bool has_runs, has_orphans; /* during a tick; the latter have no master */
+    uint32_t n_results;
     pxi_list results, in_all;
 } family;
 
@@ -41,10 +41,11 @@ typedef struct kept_result {
     pxi_request_name name;
     uint64_t blob;
     uint32_t size_bytes, room_bytes;
-    uint64_t run_ns, work_ns; /* slot time of the run itself, and with all below it */
-    uint64_t untold_ns; /* of work_ns, what its master has counted only if it got the result */
+    uint32_t order; /* as in pxi_orphan */
+    uint64_t run_ns;
+    uint64_t
+        untold_ns; /* of the time of its subtree, what its master has counted only if it got the result */
     uint64_t ended_ns;
-    pxi_heap_node order;
     pxi_list in_family;
 } kept_result;
 
@@ -52,7 +53,6 @@ void pxi_orphans_init (pxi_core *core)
 {
     pxi_orphans *all = core->orphans;
     pxi_map_init (&all->families, PXI_KEPT_RESULTS_MAX, core->config.seed);
-    pxi_heap_init (&all->results, PXI_KEPT_RESULTS_MAX + 1);
     PXI_LISTS_INIT (&all->all_families, &all->searches);
 }
 
@@ -69,7 +69,7 @@ void pxi_orphans_free_all (pxi_core *core)
 uint32_t pxi_orphans_count (const pxi_core *core)
 {
     const pxi_orphans *all = core->orphans;
-    uint32_t n = pxi_map_size (&all->families) + all->results.n_nodes + all->n_listed;
+    uint32_t n = pxi_map_size (&all->families) + all->n_results + all->n_listed;
     PXI_LIST_EACH (link, &all->searches)
         n++;
     return n;
@@ -120,10 +120,11 @@ static void stop_orphans (pxi_core *core, const family *one)
 }
 
 /* Return the result, whose blob is the caller's. */
-static kept_result result_take (pxi_core *core, kept_result *kept)
+static kept_result result_take (pxi_core *core, family *one, kept_result *kept)
 {
     pxi_list_remove (&kept->in_family);
-    pxi_heap_remove (&core->orphans->results, &kept->order);
+    one->n_results--;
+    core->orphans->n_results--;
     PXI_ASSERT (core->orphans->bytes >= kept->room_bytes);
     core->orphans->bytes -= kept->room_bytes;
     const kept_result taken = *kept;
@@ -135,21 +136,24 @@ static void family_free (pxi_core *core, family *one)
 {
     stop_orphans (core, one);
     PXI_LIST_EACH_OF_SAFE (kept_result, kept, in_family, &one->results)
-        pxi_core_forget (core, result_take (core, kept).blob);
+        pxi_core_forget (core, result_take (core, one, kept).blob);
     pxi_list_remove (&one->in_all);
     pxi_map_remove (&core->orphans->families, one->id, NULL);
     pxi_core_release (core, one, sizeof *one);
 }
 
-/* Keep a result for a family, or forget its blob. */
+/* Keep a result for a family while there is room, or forget its blob. */
 static void keep (pxi_core *core, uint64_t id, pxi_job_id job, uint64_t master,
                   const kept_result *result)
 {
     pxi_orphans *all = core->orphans;
-    const bool is_worth =
-        id && result->work_ns >= WORTH_NS && !core->draining && !PXI_MUTANT (TREES_RESULT_NOT_KEPT);
-    family *one = is_worth ? family_ensure (core, id, job, master) : NULL;
-    kept_result *kept = one ? pxi_core_alloc (core, sizeof *kept) : NULL;
+    const bool has_room = all->n_results < PXI_KEPT_RESULTS_MAX &&
+                          all->bytes + result->room_bytes <= PXI_KEPT_RESULTS_BYTES;
+    family *one = id && has_room && !core->draining && !PXI_MUTANT (TREES_RESULT_NOT_KEPT)
+                      ? family_ensure (core, id, job, master)
+                      : NULL;
+    kept_result *kept =
+        one && one->n_results < PXI_ORPHANS_MAX ? pxi_core_alloc (core, sizeof *kept) : NULL;
     if (!kept) {
         pxi_core_forget (core, result->blob);
         return;
@@ -157,14 +161,9 @@ static void keep (pxi_core *core, uint64_t id, pxi_job_id job, uint64_t master,
     *kept = *result;
     kept->ended_ns = core->now_ns;
     pxi_list_add_last (&one->results, &kept->in_family);
-    const bool is_added =
-        pxi_heap_add (&all->results, &kept->order, kept->work_ns / kept->room_bytes, ++all->n_ever);
-    PXI_ASSERT (is_added);
+    one->n_results++;
+    all->n_results++;
     all->bytes += kept->room_bytes;
-    while (all->bytes > PXI_KEPT_RESULTS_BYTES || all->results.n_nodes > PXI_KEPT_RESULTS_MAX) {
-        kept_result *least = PXI_LIST_ENTRY (pxi_heap_first (&all->results), kept_result, order);
-        pxi_core_forget (core, result_take (core, least).blob);
-    }
 }
 
 /* ---- time ------------------------------------------------------------------------------------ */
@@ -188,6 +187,7 @@ static void look_at_runs (pxi_core *core)
         if (!one || !is_of (run, one->id))
             continue;
         one->has_runs = true;
+        one->has_orphans |= !run->master;
         if (run->master || !has_waited_enough (core, run, one))
             continue;
         SAY (core, "s%llu.%u is not adopted -> stopped", SAY_KEY (run->spec.key));
@@ -195,11 +195,25 @@ static void look_at_runs (pxi_core *core)
     }
 }
 
-static pxi_orphans_word wish_of (const pxi_core *core, uint64_t id)
+static pxi_orphans_word wish_of (pxi_core *core, uint64_t id, bool has_orphans)
 {
     const bool is_master = PXI_LIST_FIND (const pxi_run, run, in_core, &core->all_runs,
                                           run->tree.family == id && !run->stopped);
-    return is_master ? PXI_ORPHANS_WANTED : pxi_adopt_wish (core, id);
+    return is_master ? PXI_ORPHANS_WANTED : pxi_adopt_wish (core, id, has_orphans);
+}
+
+static void stop_youngest (pxi_core *core, const family *one)
+{
+    pxi_run *youngest = NULL;
+    PXI_LIST_EACH_OF (pxi_run, run, in_core, &core->all_runs) {
+        if (is_of (run, one->id) && !run->master &&
+            (!youngest || run->started_ns > youngest->started_ns))
+            youngest = run;
+    }
+    if (!youngest)
+        return;
+    SAY (core, "the adopter of s%llu.%u finds no slot -> stopped", SAY_KEY (youngest->spec.key));
+    pxi_worker_stop (core, youngest);
 }
 
 /* A guardian also gives up if the master has come back, which then still wants the results. A master that gives up may
@@ -208,7 +222,9 @@ static void take_wish (pxi_core *core, family *one, pxi_orphans_word wish)
 {
     if (wish != PXI_ORPHANS_UNWANTED) {
         one->wanted_ns = core->now_ns;
-        one->awaited_ns = wish == PXI_ORPHANS_AWAITED ? core->now_ns : one->awaited_ns;
+        one->awaited_ns = wish == PXI_ORPHANS_WANTED ? one->awaited_ns : core->now_ns;
+        if (wish == PXI_ORPHANS_MAKE_ROOM)
+            stop_youngest (core, one);
     } else if (one->guardian) {
         one->guardian = 0;
         stop_orphans (core, one);
@@ -226,7 +242,8 @@ static void tick (pxi_core *core, void *unused)
         const pxi_peer *keeper = keeper_of (core, one);
         const uint64_t detect_ns = pxi_detection_ns (core, keeper);
         const bool is_empty = !one->has_runs && pxi_list_is_empty (&one->results);
-        one->has_runs = false;
+        const bool has_orphans = one->has_orphans;
+        one->has_runs = one->has_orphans = false;
         if (is_empty || core->now_ns - pxi_max (one->wanted_ns, core->resumed_ns) >
                             LAPSE_DETECTIONS * detect_ns) {
             family_free (core, one);
@@ -234,9 +251,11 @@ static void tick (pxi_core *core, void *unused)
             one->asked_ns = core->now_ns;
             if (keeper)
                 SEND (core, keeper, PXI_ORPHANS,
-                      .orphans = {.word = PXI_ORPHANS_ASK, .job = one->job, .family = one->id});
+                      .orphans = {.word = has_orphans ? PXI_ORPHANS_ASK_RUNNING : PXI_ORPHANS_ASK,
+                                  .job = one->job,
+                                  .family = one->id});
             else if (one->guardian == core->self.id)
-                take_wish (core, one, pxi_adopt_wish (core, one->id));
+                take_wish (core, one, pxi_adopt_wish (core, one->id, has_orphans));
         }
     }
     if (!pxi_list_is_empty (&all->all_families))
@@ -343,6 +362,7 @@ static void send_and_keep (pxi_core *core, const pxi_peer *adopter, kept_result 
         pxi_core_forget (core, result.blob);
         result.blob = 0;
     }
+    result.order = (uint32_t)adopt->key.subtask;
     const pxi_returned returned = returned_of (&result, adopt->key);
     pxi_sent_once (core, adopter, &returned);
     if (result.blob)
@@ -357,7 +377,7 @@ void pxi_orphans_finished (pxi_core *core, pxi_run *run, const pxi_event *event)
                           .size_bytes = event->size_bytes,
                           .room_bytes = RESULT_EXTRA + event->size_bytes + event->spare_bytes,
                           .run_ns = event->run_ns,
-                          .work_ns = event->run_ns + pxi_subtree_of (core, run).below_ns,
+                          .order = (uint32_t)run->spec.key.subtask,
                           .untold_ns = spent_ns};
     if (!run->orphan.is_adopted || run->stopped || run->orphan.since_ns) {
         result.untold_ns = pxi_above (spent_ns, pxi_subtree_told_ns (run));
@@ -384,12 +404,10 @@ void pxi_orphans_finished (pxi_core *core, pxi_run *run, const pxi_event *event)
 /* ---- guardians and adopters ------------------------------------------------------------------ */
 
 static pxi_orphan entry_of (const pxi_core *core, uint64_t id, const pxi_request_name *name,
-                            uint64_t work_ns)
+                            uint32_t order)
 {
-    return (pxi_orphan){.key = name->digest[0],
-                        .holder = core->self.id,
-                        .family = id,
-                        .work_ms = (uint32_t)pxi_min (work_ns / PXI_MS, UINT32_MAX)};
+    return (pxi_orphan){
+        .key = name->digest[0], .holder = core->self.id, .family = id, .order = order};
 }
 
 pxi_orphan_list pxi_orphans_sought (pxi_core *core, uint64_t guardian,
@@ -409,13 +427,13 @@ pxi_orphan_list pxi_orphans_sought (pxi_core *core, uint64_t guardian,
     one->wanted_ns = one->awaited_ns = one->asked_ns = core->now_ns;
     PXI_LIST_EACH_OF (const pxi_run, run, in_core, &core->all_runs) {
         if (n < PXI_ORPHANS_MAX && is_of (run, one->id))
-            items[n++] = entry_of (core, one->id, &run->spec.name, UINT64_MAX);
+            items[n++] = entry_of (core, one->id, &run->spec.name, (uint32_t)run->spec.key.subtask);
     }
     PXI_LIST_EACH_OF (kept_result, kept, in_family, &one->results) {
         if (core->now_ns - kept->ended_ns > seek->reported_ns)
             kept->untold_ns = 0;
         if (n < PXI_ORPHANS_MAX)
-            items[n++] = entry_of (core, one->id, &kept->name, kept->work_ns);
+            items[n++] = entry_of (core, one->id, &kept->name, kept->order);
     }
     return (pxi_orphan_list){items, n};
 }
@@ -451,19 +469,19 @@ static pxi_run *take_run (pxi_core *core, const family *one, const pxi_orphans_m
     return run;
 }
 
-static const family *family_of (const pxi_core *core, const pxi_orphans_message *adopt)
+static family *family_of (const pxi_core *core, const pxi_orphans_message *adopt)
 {
-    const family *one = family_find (core, adopt->family);
+    family *one = family_find (core, adopt->family);
     return one && pxi_same_job (one->job, adopt->job) ? one : NULL;
 }
 
 bool pxi_orphans_give_here (pxi_core *core, pxi_attempt_state *attempt,
                             const pxi_orphans_message *adopt)
 {
-    const family *one = family_of (core, adopt);
+    family *one = family_of (core, adopt);
     kept_result *kept = one ? find_result (one, &adopt->name) : NULL;
     if (kept) {
-        const kept_result result = result_take (core, kept);
+        const kept_result result = result_take (core, one, kept);
         const pxi_returned returned = returned_of (&result, adopt->key);
         pxi_branch_result (core, attempt, &returned);
         return true;
@@ -482,7 +500,7 @@ static void give (pxi_core *core, pxi_peer *adopter, const pxi_orphans_message *
 {
     if (pxi_worker_has_come (core, adopter, adopt->key))
         return; /* the message came twice */
-    const family *one = family_of (core, adopt);
+    family *one = family_of (core, adopt);
     kept_result *kept = one ? find_result (one, &adopt->name) : NULL;
     pxi_run *run = one && !kept ? take_run (core, one, adopt) : NULL;
     SAY (core, "%s adopts an orphan as s%llu.%u -> %s", pxi_core_name (adopter),
@@ -491,7 +509,7 @@ static void give (pxi_core *core, pxi_peer *adopter, const pxi_orphans_message *
          : run ? "it goes on"
                : "it is gone");
     if (kept)
-        send_and_keep (core, adopter, result_take (core, kept), adopt);
+        send_and_keep (core, adopter, result_take (core, one, kept), adopt);
     else if (run)
         pxi_worker_attach (core, run, adopter);
     else
@@ -513,14 +531,17 @@ void pxi_orphans_message_came (pxi_core *core, pxi_peer *from, const pxi_orphans
         pxi_adopt_listed (core, from, message);
         break;
     case PXI_ORPHANS_ASK:
+    case PXI_ORPHANS_ASK_RUNNING:
         SEND (core, from, PXI_ORPHANS,
-              .orphans = {.word = wish_of (core, message->family),
-                          .job = message->job,
-                          .family = message->family});
+              .orphans = {
+                  .word = wish_of (core, message->family, message->word == PXI_ORPHANS_ASK_RUNNING),
+                  .job = message->job,
+                  .family = message->family});
         break;
     case PXI_ORPHANS_UNWANTED:
     case PXI_ORPHANS_WANTED:
     case PXI_ORPHANS_AWAITED:
+    case PXI_ORPHANS_MAKE_ROOM:
         take_answer (core, from, message);
         break;
     case PXI_ORPHANS_ADOPT:

@@ -15,8 +15,8 @@ typedef struct pxi_orphans {
     /* keep.c */
     pxi_map families; /* by id */
     pxi_list all_families;
-    pxi_heap results; /* the least valuable first */
-    uint64_t bytes, n_ever;
+    uint64_t bytes; /* of all results */
+    uint32_t n_results;
     bool has_formers; /* some run may have a former master */
     pxi_timer timer;
     /* adopt.c */
@@ -55,8 +55,8 @@ bool pxi_adopt_is_seeking (const pxi_core *core, const pxi_subtask *subtask);
 bool pxi_adopt_has_hope (const pxi_core *core, const pxi_subtask *subtask);
 /* End the searches of a subtask: all of them, or that for one family. */
 void pxi_adopt_end (pxi_core *core, pxi_subtask *subtask, uint64_t family);
-/* Return the answer to an ASK, as the guardian of the family. */
-pxi_orphans_word pxi_adopt_wish (const pxi_core *core, uint64_t family);
+/* Return the answer to an ASK, as the guardian of the family. `has_orphans`: some run at the asker. */
+pxi_orphans_word pxi_adopt_wish (pxi_core *core, uint64_t family, bool has_orphans);
 void pxi_adopt_listed (pxi_core *core, const pxi_peer *from, const pxi_orphans_message *list);
 /* Return the list for a message with these attempts, and mark those that it is for. It lives until the next step. */
 pxi_orphan_list pxi_adopt_attach (pxi_core *core, pxi_attempt *specs, uint32_t n);

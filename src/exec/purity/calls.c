@@ -38,6 +38,14 @@ static bool is_update (pxi_hook_kind kind, long next)
     return kind == PXI_HOOK_OPENS_STREAM && mode && *mode != 'w' && strchr (mode, '+');
 }
 
+static bool only_appends (pxi_hook_kind kind, long next)
+{
+    const char *mode = (const char *)next;
+    if (kind == PXI_HOOK_OPENS)
+        return (next & (O_APPEND | O_TRUNC | O_ACCMODE)) == (O_APPEND | O_WRONLY);
+    return kind == PXI_HOOK_OPENS_STREAM && mode && *mode == 'a' && !strchr (mode, '+');
+}
+
 /* A template is filled in where it is, and a walk reports the paths as it was given them. */
 static bool use_path (call *one, pxi_hook_kind kind, int index, bool has_directory, char *instead)
 {
@@ -46,6 +54,8 @@ static bool use_path (call *one, pxi_hook_kind kind, int index, bool has_directo
     char own[PATH_MAX];
     if (kind == PXI_HOOK_OPENS && (argument[1] & O_TMPFILE) == O_TMPFILE)
         return true;
+    if (access_of (kind, argument[1]) == PXI_FILE_WRITTEN && !only_appends (kind, argument[1]))
+        pxi_user_writes (&one->user);
     one->user.updates = is_update (kind, argument[1]);
     if (!pxi_files_use (&one->user, has_directory ? (int)argument[-1] : AT_FDCWD, path,
                         access_of (kind, argument[1]), instead))
@@ -254,6 +264,8 @@ bool pxi_hooked_call_use (call *one)
         pxi_changes_note_variable (one->user.pool, "TZ");
     if (one->user.pool->config.module->n_shared && kind == PXI_HOOK_TELLS_DIRECTORY)
         pxi_changes_note_directory (one->user.pool);
+    if (kind == PXI_HOOK_STARTS)
+        pxi_user_writes (&one->user);
     if (kind == PXI_HOOK_STARTS || kind == PXI_HOOK_CHANGES)
         one->user.pool->purity->changes.is_likely = true;
     if (kind == PXI_HOOK_SEEDS || one->user.flags)

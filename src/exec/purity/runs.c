@@ -81,6 +81,18 @@ static void make_void (const pxi_user *user)
     pthread_mutex_unlock (&user->pool->lock);
 }
 
+void pxi_user_writes (const pxi_user *user)
+{
+    if (user->task) {
+        run_of (user)->has_written = true;
+    } else if (user->pool) {
+        pthread_mutex_lock (&user->pool->lock);
+        PXI_LIST_EACH_OF (pxi_pool_run, run, in_pool, &user->pool->runs)
+            run->has_written = true;
+        pthread_mutex_unlock (&user->pool->lock);
+    }
+}
+
 bool pxi_user_counts (const pxi_user *user)
 {
     const pxi_pool_run *own = run_of (user);

@@ -153,6 +153,8 @@ bool pxi_user_refuse (const pxi_user *user, const char *format, ...) PX_PRINTF (
 bool pxi_user_counts (const pxi_user *user);
 /* Keep other jobs from reusing the results of the task and its ancestors. */
 void pxi_user_binds (const pxi_user *user);
+/* Note that the task may overwrite or remove a file. */
+void pxi_user_writes (const pxi_user *user);
 /* Keep this process from the jobs of other submitters. */
 void pxi_user_marks_process (const pxi_user *user);
 
