@@ -17,10 +17,10 @@ static void text_free (pxi_spare_text *text)
 
 void pxi_spare_text_add (pxi_agent *agent, pxi_agent_run *run, const pxi_output *piece)
 {
-    if (!run->master || !run->attempt.family || run->lacks_text)
-        return;
+    const pxi_agent_job *job = pxi_jobs_find (agent, run->attempt.job);
+    if (!run->master || !run->attempt.family || run->lacks_text || (job && job->root))
+        return; /* where the job was submitted, the text is printed at once */
     if (!run->text && (run->text = calloc (1, sizeof *run->text))) {
-        const pxi_agent_job *job = pxi_jobs_find (agent, run->attempt.job);
         pxi_outputs_init (&run->text->outputs, TEXT_MAX);
         run->text->job = run->attempt.job;
         run->text->prints_once = job && job->prints_once;
