@@ -110,13 +110,11 @@ static uint64_t key_of (uint32_t task, const void *input, size_t size)
     return hash_of (pxi_mix64 (task + 1), input, size) * TASK_CLASSES + task % TASK_CLASSES;
 }
 
-/* Memoized subtasks are found by their homes. The inputs of the library's own modules refer to their master. A run that
- * has written a file does so again when it is repeated, which may undo what later subtasks have written. */
+/* Memoized subtasks are found by their homes. The inputs of the library's own modules refer to their master. */
 static bool is_adoptable (const pxi_pool *pool, const pxi_item *item)
 {
     const pxi_open_branch *branch = item->typed ? NULL : item->branch;
-    return pool->purity && !pxi_item_run (item)->has_written && !item->is_proxied &&
-           !pxi_item_is_handed (item) &&
+    return pool->purity && !item->is_proxied && !pxi_item_is_handed (item) &&
            !(branch && (branch->once || branch->reuses || branch->range || branch->is_step));
 }
 
@@ -124,7 +122,9 @@ static bool is_adoptable (const pxi_pool *pool, const pxi_item *item)
 pxi_request_name pxi_orphan_name (const pxi_pool *pool, const pxi_item *item,
                                   const pxi_bytes *input)
 {
-    if (!pxi_item_run (item)->trail.n_hops || !is_adoptable (pool, item))
+    const pxi_pool_run *run = pxi_item_run (item);
+    /* If it writes a file again when it is repeated, that may undo what later subtasks have written. */
+    if (!run->trail.n_hops || run->has_written || !is_adoptable (pool, item))
         return (pxi_request_name){{0, 0}};
     const uint32_t task = pxi_pool_task_of (pool, item);
     const char *bytes = pxi_bytes_data (input);

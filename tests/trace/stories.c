@@ -237,6 +237,11 @@ static const struct story stories[] = {
          {{.kind = PXI_FAULT_PAUSE, .at_ns = AT (3500), .peer = 2, .duration_ns = 1900 * PXI_MS}},
      .speculation = true,
      .volunteers = true},
+    {.name = "adopter-waits",
+     .what = "Long orphans hold all slots that the next attempt could get: one is stopped for it.",
+     .slots = {1, 1, 1},
+     .jobs = {{.peer = 0, .at_ns = AT (0), .tree = FORKS (3, 12 * PXI_SECOND, 100)}},
+     .faults = {{.kind = PXI_FAULT_CRASH, .at_ns = AT (1500), .peer = 2}}},
     {.name = "not-adopted",
      .what = "A master crashes with its own master, so nobody adopts the orphan: its worker "
              "becomes free.",

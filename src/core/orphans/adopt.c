@@ -27,8 +27,8 @@ typedef struct search {
     pxi_list in_all, in_subtask;
     pxi_subtask *subtask;
     uint64_t family, began_ns;
-    uint64_t
-        room_ns; /* since then the next attempt waits for a slot, with no orphan stopped for it */
+    /* The first subtask of the job that waits for a slot, and since when none has got one. */
+    uint64_t first_waiting, room_ns;
     uint32_t attempt;   /* number of the attempt whose orphans they are */
     uint64_t age_ns;    /* of that attempt: the next one needs no longer to come as far */
     uint32_t n_awaited; /* answers */
@@ -200,6 +200,12 @@ pxi_orphans_word pxi_adopt_wish (pxi_core *core, uint64_t family, bool has_orpha
     if (!one)
         return PXI_ORPHANS_UNWANTED;
     const uint64_t patience_ns = pxi_max (one->age_ns, SLOT_HANDSHAKES * core->handshake_ns);
+    const pxi_subtask *first =
+        PXI_LIST_FIRST (pxi_subtask, in_retry, &one->subtask->job->away.retry);
+    if (first && first->id != one->first_waiting) {
+        one->first_waiting = first->id;
+        one->room_ns = core->now_ns;
+    }
     if (has_orphans && one->subtask->state == SUBTASK_RETRY &&
         core->now_ns - one->room_ns > patience_ns) {
         one->room_ns = core->now_ns;

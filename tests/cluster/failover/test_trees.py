@@ -55,6 +55,15 @@ def test_a_master_that_stood_still_repeats_nothing(cluster, build, way):
     check_each_leaf_ran_once(cluster, job)
 
 
+def test_subtasks_of_a_task_that_has_written_a_file_run_again(cluster, build):
+    cluster.fix('speculation')
+    job = start(cluster, build, 'written', '--px-not-here')
+    finish_one_leaf(cluster).kill()
+    cluster.release_all()
+    assert cluster.finish(job).output.splitlines()[-1] == f'sum {2**LEAVES - 1}', job.errors
+    assert [runs_of(cluster)[leaf] for leaf in range(LEAVES)] == [2] * LEAVES
+
+
 def test_a_list_is_not_computed_several_times(cluster, build):
     cluster.fix('detection')
     cluster.release_all()

@@ -3,6 +3,8 @@
 #include <peerexec/peerexec.hpp>
 
 #include <cstdio>
+#include <filesystem>
+#include <fstream>
 #include <string>
 #include <vector>
 
@@ -99,6 +101,12 @@ static long by_future ()
     return sum;
 }
 
+static long after_writing ()
+{
+    const std::ofstream file (std::filesystem::temp_directory_path () / "table");
+    return by_future ();
+}
+
 PX_VALUE_TASK (list, int, long)
 static long list (px_scope *scope, int n)
 {
@@ -122,6 +130,8 @@ static int run (px_peer *peer, int, char **argv)
         PX_TRY (PX_MAP (peer, by_spawn, &first, 1, &sum));
     else if (way == "branch")
         PX_TRY (PX_MAP (peer, by_branch, &first, 1, &sum));
+    else if (way == "written")
+        sum = px::spawn (after_writing).get ();
     else
         sum = px::spawn (by_future).get ();
     std::printf ("sum %ld\n", sum);
