@@ -807,8 +807,11 @@ void pxi_branch_closed (pxi_core *core, const pxi_event *event)
     pxi_branch *branch = pxi_map_pointer (&core->branches, id);
     if (branch)
         SAY (core, "branch b%llu closed -> what is away is cancelled", SAY_ID (id));
-    while ((branch = pxi_map_pointer (&core->branches, id)))
-        pxi_branch_drop (core, PXI_LIST_FIRST (pxi_subtask, in_branch, &branch->subtasks));
+    while ((branch = pxi_map_pointer (&core->branches, id))) {
+        pxi_subtask *first = PXI_LIST_FIRST (pxi_subtask, in_branch, &branch->subtasks);
+        PXI_ASSERT (first);
+        pxi_branch_drop (core, first);
+    }
     pxi_recipe_close (core, id);
 }
 

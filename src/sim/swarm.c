@@ -1112,7 +1112,7 @@ static void draw_trees (pxi_swarm *swarm, uint64_t seed)
         return;
     free (swarm->faults);
     pxi_fault *fault = swarm->faults = pxi_sim_zeroed (1, sizeof *fault);
-    const uint64_t length_ns = swarm->jobs->tree.work_ns / n_peers / slots;
+    const uint64_t length_ns = swarm->jobs->tree.work_ns / pxi_max ((uint64_t)n_peers * slots, 1);
     fault->kind = losses[pxi_prng_below (&prng, sizeof losses / sizeof *losses)];
     fault->peer = (uint32_t)between (&prng, 1, n_peers - 1);
     fault->at_ns = swarm->jobs->at_ns + between (&prng, length_ns / 4, length_ns);
