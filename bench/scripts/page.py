@@ -48,8 +48,11 @@ class Section(NamedTuple):
 # Those of the README come first, in case the time runs out. `memory` reads the size of its own process, so it must not
 # have --executors.
 SECTIONS = {
-    'speedup-programs': Section(3, 3600, 'speedup.py --only tree --only loop --only steps', TINY),
+    'speedup-queens': Section(3, 1800, 'speedup.py --only tree', TINY),
+    'speedup-programs': Section(3, 3600, 'speedup.py --only loop --only steps', TINY),
     'speedup-commands': Section(3, 3600, 'speedup.py --only import --only xz --only build --only search', TINY),
+    'speedup-trees': Section(3, 3600, 'speedup.py --only list --only comb --only lopsided --only unbalanced '
+                             '--only deep', TINY),
     'fib': Section(7, 100, 'rivals --what fib', '--small'),
     'call': Section(5, 50, 'call --hosts 2 --curve --sizes 64,65536,1000000', '--calls 10'),
     'rate': Section(5, 30, 'rate --hosts 2 --curve --workers 1', '--calls 500'),

@@ -26,7 +26,8 @@ PANEL_WIDTH, LEFT, TOP, SIDE = 245, 50, 58, 175
 
 def workloads_in(sections: dict[str, Any]) -> dict[str, Any]:
     """Return the results of speedup.py among those of page.py, except those of the workload "bytes"."""
-    return {name: result for section in ('speedup-programs', 'speedup-commands')
+    return {name: result
+            for section in ('speedup-programs', 'speedup-queens', 'speedup-trees', 'speedup-commands')
             for name, result in sections.get(section, {}).get('workloads', {}).items()}
 
 

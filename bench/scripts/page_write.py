@@ -100,8 +100,10 @@ def files(results: dict[str, Any]) -> dict[pathlib.Path, str]:
     programs, commands = page_speedup.programs_in(workloads), page_speedup.commands_in(workloads)
     texts = {name: block_text(name, block, results) for name, block in blocks.items()}
     for name, table in {'speedup-programs': page_speedup.tables(programs), 'bytes': page_speedup.bytes_table(results),
+                        'speedup-trees': page_speedup.tables(page_speedup.shapes_in(workloads)),
                         'speedup-commands': page_speedup.tables(commands)}.items():
-        texts[name] = f'{table}\n\n{command_text([name], results)}'
+        sections = ['speedup-queens', name] if name == 'speedup-programs' else [name]
+        texts[name] = f'{table}\n\n{command_text(sections, results)}'
     texts['speedup-chart'] = f'![Speedup against the number of hosts](figures/{chart_path("speedup").name})'
     return {PAGE: filled(PAGE, {'machine': machine_text(results), **texts}),
             README: filled(README, {'speedup': page_speedup.headline(programs), 'headlines': headlines(blocks)}),
