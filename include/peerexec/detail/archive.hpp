@@ -279,7 +279,8 @@ template <class Archive, class T> void transfer_unique (Archive &archive, std::u
     archive.n_pointers--;
 }
 
-/* Return whether T could have a mutable member, or own what a pointer leads to. Its serialized parts tell for themselves. */
+/* Return whether T could have a mutable member, or own what a pointer leads to. Its serialized parts tell for
+ * themselves. */
 template <class T> constexpr bool may_change ()
 {
     constexpr kind of = kind_of<T> ();

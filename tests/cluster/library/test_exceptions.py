@@ -52,7 +52,7 @@ def test_an_exception_that_is_sent_by_value_repeats_nothing(run, kind, way):
     assert run(kind, way) == (CAUGHT[kind], {**once(0, 1, 2), THROWER: 1})
 
 
-@pytest.mark.parametrize('kind, way', [*[('own', way) for way in ('spawn', 'async', 'table', 'mutable')],
+@pytest.mark.parametrize('kind, way', [*[('own', way) for way in ('spawn', 'async', 'table', 'mutable', 'captured')],
                                        ('derived', 'spawn'), ('int', 'spawn')])
 def test_another_type_repeats_only_the_call_that_threw(run, kind, way):
     assert run(kind, way) == (CAUGHT[kind], {**once(0, 1, 2), THROWER: HOSTS})
@@ -64,7 +64,7 @@ def test_a_loop_repeats_only_the_call_that_threw(run):
     assert counts.pop(THROWER) <= HOSTS and (caught, counts) == (CAUGHT['own'], once(0, 1, 2))
 
 
-@pytest.mark.parametrize('way', ['inner', 'moved', 'pointer'])
+@pytest.mark.parametrize('way', ['inner', 'moved', 'pointer', 'constant', 'large'])
 def test_without_an_intact_subtask_the_enclosing_call_is_repeated(run, way):
     caught, counts = run('own', way)
     assert caught == CAUGHT['own']

@@ -2,6 +2,7 @@
  * leaves as subtasks, and appends their numbers to the file `leaves`. The program prints what it has caught. */
 #include <peerexec/peerexec.hpp>
 
+#include <array>
 #include <cstdio>
 #include <numeric>
 #include <string>
@@ -66,59 +67,93 @@ template <class Standard> static void throw_if (bool condition)
         throw Standard ("singular");
 }
 
-static int fail (const plan &all, int at)
+static int fail (const std::string &type, int submitter, int at)
 {
     leaf (THROWER);
     append ("thrown", 0);
-    throw_if<std::logic_error> (all.type == "logic_error");
-    throw_if<std::domain_error> (all.type == "domain_error");
-    throw_if<std::invalid_argument> (all.type == "invalid_argument");
-    throw_if<std::length_error> (all.type == "length_error");
-    throw_if<std::out_of_range> (all.type == "out_of_range");
-    throw_if<std::runtime_error> (all.type == "runtime_error");
-    throw_if<std::range_error> (all.type == "range_error");
-    throw_if<std::overflow_error> (all.type == "overflow_error");
-    throw_if<std::underflow_error> (all.type == "underflow_error");
-    if (all.type == "long")
+    throw_if<std::logic_error> (type == "logic_error");
+    throw_if<std::domain_error> (type == "domain_error");
+    throw_if<std::invalid_argument> (type == "invalid_argument");
+    throw_if<std::length_error> (type == "length_error");
+    throw_if<std::out_of_range> (type == "out_of_range");
+    throw_if<std::runtime_error> (type == "runtime_error");
+    throw_if<std::range_error> (type == "range_error");
+    throw_if<std::overflow_error> (type == "overflow_error");
+    throw_if<std::underflow_error> (type == "underflow_error");
+    if (type == "long")
         throw std::runtime_error (std::string (PX_THROWN_SIZE_MAX, 'x'));
-    if (all.type == "own")
+    if (type == "own")
         throw own_error (at);
-    if (all.type == "sent")
+    if (type == "sent")
         throw sent_error (at);
-    if (all.type == "derived")
+    if (type == "derived")
         throw derived_error (at);
-    if (all.type == "int")
+    if (type == "int")
         throw at;
-    if (all.type == "host" && getpid () != all.submitter)
+    if (type == "host" && getpid () != submitter)
         throw std::system_error (std::make_error_code (std::errc::no_space_on_device));
     return at;
 }
 
+static int fail_as_planned (const plan &all, int at)
+{
+    return fail (all.type, all.submitter, at);
+}
+
+/* Counters that change although they are constant. */
+struct plain_counter {
+    mutable int n = 6;
+};
+
+struct named_counter : plain_counter {
+    std::string name;
+    template <class Archive> void serialize (Archive &archive)
+    {
+        archive (n, name);
+    }
+};
+
 static int fail_with_first (const plan &all, std::vector<int> taken)
 {
-    return fail (all, taken.at (0));
+    return fail_as_planned (all, taken.at (0));
 }
 
 /* Throw as `way` says. */
 static int last_step (const plan &all)
 {
     if (all.way == "inner")
-        return fail (all, 7);
+        return fail_as_planned (all, 7);
     if (all.way == "moved")
         return px::spawn (fail_with_first, all, std::vector<int>{7}).get ();
-    if (all.way == "table")
-        return px::spawn ([] (const plan &own) { return fail (own, own.table[7]); }, all).get ();
+    if (all.way == "table") {
+        const auto reads = [] (px::table<std::vector<int>> table) {
+            return fail ("own", 0, table[7]);
+        };
+        return px::spawn (reads, all.table).get ();
+    }
+    if (all.way == "constant") {
+        const auto counts = [] (const named_counter &own) { return fail ("own", 0, ++own.n); };
+        return px::spawn (counts, named_counter ()).get ();
+    }
+    if (all.way == "captured")
+        return px::spawn ([own = plain_counter ()] { return fail ("own", 0, ++own.n); }).get ();
+    if (all.way == "large") {
+        const auto counts = [own = std::array<plain_counter, 20> ()] {
+            return fail ("own", 0, ++own[0].n);
+        };
+        return px::spawn (counts).get ();
+    }
     if (all.way == "mutable") {
-        auto counts = [n = 6] () mutable -> int { return fail ({"own", "", 0, {}}, ++n); };
+        auto counts = [n = 6] () mutable -> int { return fail ("own", 0, ++n); };
         return px::spawn (counts).get ();
     }
     if (all.way == "pointer") {
         const auto counts = [] (const plan &own, const std::unique_ptr<int> &n) {
-            return fail (own, ++*n);
+            return fail_as_planned (own, ++*n);
         };
         return px::spawn (counts, all, std::make_unique<int> (6)).get ();
     }
-    return px::spawn (fail, all, 7).get ();
+    return px::spawn (fail, all.type, all.submitter, 7).get ();
 }
 
 /* Occupy the worker until the last call throws, so that each call of the chain has a worker of its own. */
