@@ -153,6 +153,19 @@ PX_API int px_call_is_remote (const px_task *task, const px_typed_task *typed);
  *  Since:     0.8 */
 PX_API void px_call_threw (px_task *task, const void *bytes, size_t size);
 
+/** Call `function` to repeat a call that another host has returned without a value, and return its result. Meanwhile,
+ *  no subtask below the task goes to another host, unless it needs resources or data. If the work has been repeated
+ *  too often already, cancel the shipped call that the task belongs to instead, so that a master repeats that one.
+ *  Errors:    PX_ECANCELLED `function` was not called
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.8 */
+PX_API px_err px_call_repeat (px_task *task, px_root_fn *function, void *context);
+
+/** Like px_task_job_state (), but a state of its own, in which the C++ interface keeps exceptions.
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.8 */
+PX_API void *px_call_state (px_task *task, void *(*make) (void), void (*release) (void *state));
+
 /** Replace the note that the task keeps while an exception unwinds its stack. Destructors may wait, so the task may
  *  catch the exception in another thread. Without memory for the note, the task has none.
  *  Ownership: The bytes are copied.

@@ -77,7 +77,7 @@ template <class Result> class future
                 "and only after PX_SYNC () for all subtasks spawned since then");
         detail::call *const input = call;
         if (call->code == PX_OK && !call->result)
-            call->code = with->rerun (call->task, &input, nullptr);
+            call->code = with->rerun (detail::current_task (), &input, nullptr);
         if (call->thrown)
             detail::rethrow (call->thrown);
         check (call->code);

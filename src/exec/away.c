@@ -254,7 +254,7 @@ static bool is_kept (const pxi_pool *pool, const pxi_item *item)
 static bool may_leave (const pxi_pool *pool, const pxi_item *item)
 {
     if (atomic_load (&pxi_item_run (item)->stopped) || atomic_load (&item->cancelled) ||
-        item->crashes || item->is_local || is_kept (pool, item))
+        item->crashes || item->is_local || is_kept (pool, item) || pxi_call_is_repeated (item))
         return false;
     if (lacks_sources (pool, item)) {
         const px_failure note = {
@@ -278,7 +278,7 @@ bool pxi_away_must_stay (const pxi_pool *pool, const pxi_item *item)
 {
     int32_t number = item->typed ? number_of_spawned (pool, item, NULL) : item->branch->number;
     return number <= 0 || item->is_local || lacks_sources (pool, item) ||
-           pxi_item_is_unwanted (item);
+           pxi_item_is_unwanted (item) || pxi_call_is_repeated (item);
 }
 
 pxi_open_branch *pxi_away_new_branch (px_task *task)
@@ -816,8 +816,7 @@ static pxi_item *set_outcome (pxi_pool *pool, pxi_item *item, pxi_cmd_complete *
         take_failures (pool, item, &chain, item->code);
     else
         take_value (pool, item, command);
-    if (chain.thrown_size)
-        pxi_call_keep_thrown (pool, item, &chain);
+    pxi_call_hear (pool, item, &chain);
     for (size_t i = 0; item->code == PX_OK && i < chain.n_failures; i++)
         pxi_run_note (run, &chain.failures[i]);
     pxi_item *others = item->code != PX_OK ? pxi_cycle_returned (pool, item, &chain) : NULL;

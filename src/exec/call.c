@@ -286,10 +286,112 @@ static const px_call_def *rerunnable (const pxi_pool *pool, const pxi_item *item
     return def && PXI_HAS (def, rerun) && def->rerun ? def : NULL;
 }
 
-void pxi_call_keep_thrown (const pxi_pool *pool, pxi_item *item, const pxi_chain *chain)
+void *px_call_state (px_task *task, void *(*make) (void), void (*release) (void *state))
 {
-    if (item->code == PX_OK && !item->result_size && rerunnable (pool, item))
+    pxi_pool *pool = task->fiber->pool;
+    pthread_mutex_lock (&pool->lock);
+    if (!pool->call_state) {
+        pool->call_state = make ();
+        pool->release_call_state = release;
+    }
+    void *state = pool->call_state;
+    pthread_mutex_unlock (&pool->lock);
+    return state;
+}
+
+/* ---- repeats --------------------------------------------------------------------------------- */
+
+/* A call that comes back without a value runs again, with a subtree that stays here. If its caller then throws, too,
+ * the next master repeats both, which is quadratic in a deep tree. So outcomes count the repeats below them. At the
+ * limit, a run gives up instead: it cancels itself, and returns no value. So do the runs above it, up to one that
+ * nobody else can repeat. The result of a run that gave up is never used, whatever its handlers have done. */
+enum { REPEATS_MAX = 2 };
+
+void pxi_call_hear (const pxi_pool *pool, pxi_item *item, const pxi_chain *chain)
+{
+    pxi_repeats *repeats = &pxi_item_run (item)->repeats;
+    const uint32_t n = chain->n_repeats < REPEATS_MAX ? chain->n_repeats : REPEATS_MAX;
+    if (n > repeats->n_below)
+        repeats->n_below = n;
+    if (item->code != PX_OK || item->result_size || !item->packed)
+        return;
+    if (n == REPEATS_MAX)
+        repeats->is_spent = true;
+    if (chain->thrown_size && rerunnable (pool, item))
         item->result = pxi_bytes_copy (chain->thrown, chain->thrown_size);
+}
+
+/* Return false if the run's master could not repeat it: it has none, its root is no call, or it has a reservation. */
+static bool give_up (px_task *task)
+{
+    pxi_pool_run *run = task->fiber->run;
+    const pxi_module *module = task->fiber->pool->config.module;
+    pxi_item *root = task->item;
+    while (root->owner)
+        root = root->owner->item;
+    const px_call_def *def = module->n_calls ? module->call_of[root->task] : NULL;
+    if (!run->trail.n_hops || run->granted.cpus || !def || !def->pack)
+        return false;
+    run->repeats.has_given_up = true;
+    atomic_store (&root->cancelled, true);
+    pxi_run_cancelled (task->fiber->pool, run);
+    return true;
+}
+
+void pxi_call_end_root (pxi_item *root)
+{
+    pxi_pool_run *run = root->run;
+    if (!run->repeats.has_given_up || root->code != PX_ECANCELLED || atomic_load (&run->stopped))
+        return;
+    root->code = PX_OK;
+    pxi_failures_fini (&root->failures);
+    pxi_bytes_release (run->thrown);
+    run->thrown = NULL;
+}
+
+bool pxi_call_is_repeated (const pxi_item *item)
+{
+    if (!pxi_item_run (item)->repeats.n_running)
+        return false;
+    const px_task *at = item->owner;
+    while (at && !at->item->repeats)
+        at = at->item->owner;
+    return at != NULL;
+}
+
+/* Subtasks are not counted on the fast path. But a spawn leaves its type in the free place of the row. */
+static px_err call_and_watch (px_task *task, px_root_fn *function, void *context)
+{
+    pxi_item *item = task->item;
+    const pxi_place *newest = task->fiber->newest;
+    const uint64_t had_branched = item->busy & BUSY_BRANCHED;
+    item->busy &= ~had_branched;
+    if (newest->after)
+        newest->after->item.typed = NULL;
+    const px_err code = function (task, context);
+    if ((newest->after && newest->after->item.typed) || (item->busy & BUSY_BRANCHED) ||
+        ((item->busy & BUSY_SET) && task->trouble && task->trouble->has_asyncs))
+        task->fiber->run->repeats.has_subtree = true;
+    item->busy |= had_branched;
+    return code;
+}
+
+px_err px_call_repeat (px_task *task, px_root_fn *function, void *context)
+{
+    pxi_repeats *repeats = &task->fiber->run->repeats;
+    if (pxi_task_is_cancelled (task) || (repeats->is_spent && give_up (task)))
+        return PX_ECANCELLED;
+    const bool is_nested = atomic_exchange (&task->item->repeats, true);
+    repeats->n_running++;
+    const px_err code = call_and_watch (task, function, context);
+    repeats->n_running--;
+    task->item->repeats = is_nested;
+    return code;
+}
+
+static px_err run_typed (px_task *task, void *context)
+{
+    return task->item->branch->calls->typed (task, task->item->input, NULL);
 }
 
 px_err pxi_call_rerun (px_task *task)
@@ -299,7 +401,7 @@ px_err pxi_call_rerun (px_task *task)
     if (def && item->result)
         def->unpack_thrown (item->input, pxi_bytes_data (item->result),
                             pxi_bytes_size (item->result));
-    return (def ? def->rerun : item->branch->calls->typed) (task, item->input, NULL);
+    return def ? def->rerun (task, item->input, NULL) : px_call_repeat (task, run_typed, NULL);
 }
 
 /* ---- local roots ----------------------------------------------------------------------------- */

@@ -18,8 +18,13 @@ void pxi_call_pack_large (pxi_pool *pool, pxi_item *item);
 void pxi_call_keep_here (pxi_pool *pool, pxi_item *item, const char *why, bool is_too_large);
 /* Turn the packed result of a call into `result`. */
 px_err pxi_call_unpack (px_task *task, const pxi_item *item, void *result);
-/* With the lock. If a call has come back without a value, keep the description of its exception as item->result. */
-void pxi_call_keep_thrown (const pxi_pool *pool, pxi_item *item, const pxi_chain *chain);
+/* Return whether the item descends from a task that is in px_call_repeat (), and so may not leave. */
+bool pxi_call_is_repeated (const pxi_item *item);
+/* If the run of a root that has ended was given up, replace its outcome by a success without a value. */
+void pxi_call_end_root (pxi_item *root);
+/* With the lock. Note the repeats of an outcome. If a call has come back without a value, keep the description of its
+ * exception as item->result. */
+void pxi_call_hear (const pxi_pool *pool, pxi_item *item, const pxi_chain *chain);
 /* Run the task's call, which another peer has returned without a value. */
 px_err pxi_call_rerun (px_task *task);
 /* Free what the result of a subtask owns, which nobody will take. */

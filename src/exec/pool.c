@@ -873,6 +873,8 @@ static void pool_free (pxi_pool *pool)
     pxi_purity_fini (pool);
     if (pool->job_state)
         pool->release_job_state (pool->job_state);
+    if (pool->call_state)
+        pool->release_call_state (pool->call_state);
     pxi_fiber_free_all (pool->fibers);
     pxi_stacks_fini (&pool->stacks);
     pxi_branch_free_all (atomic_load (&pool->all_branches));

@@ -213,10 +213,11 @@ static pxi_bytes *encode_chain (pxi_pool *pool, pxi_pool_run *run, pxi_failures 
                                 bool bound)
 {
     add_answers (pool, run);
+    const uint32_t n_repeats = run->repeats.n_below + run->repeats.has_subtree;
     bool alone =
         !run->n_shares && !run->n_points && !run->n_requests && atomic_load (&run->n_done) == 1;
     if (alone && !failures->n && !failures->n_dropped && !run->notes.n && !bound &&
-        !run->has_written)
+        !run->has_written && !n_repeats)
         return NULL;
     pxi_failures_append (failures, &run->notes, 0);
     px_job_share *shares = malloc (PXI_SHARES_MAX * sizeof *shares);
@@ -238,6 +239,7 @@ static pxi_bytes *encode_chain (pxi_pool *pool, pxi_pool_run *run, pxi_failures 
                        .scheduling_ns = run->scheduling_ns,
                        .thrown = pxi_bytes_data (run->thrown),
                        .thrown_size = has_subtasks (run) ? pxi_bytes_size (run->thrown) : 0,
+                       .n_repeats = n_repeats,
                        .has_written = run->has_written,
                        .bound = bound};
     pxi_bytes *bytes = pxi_chain_encode (&chain);

@@ -114,6 +114,15 @@ typedef struct pxi_orphan_table pxi_orphan_table;
 typedef struct pxi_talk pxi_talk;
 typedef struct pxi_file_ask pxi_file_ask;
 
+/* The calls of a run that run again, since they have come back without a value (call.c). */
+typedef struct pxi_repeats {
+    uint32_t n_below;           /* largest n_repeats of its subtasks' chains; under pool->lock */
+    _Atomic uint32_t n_running; /* calls of px_call_repeat () */
+    _Atomic bool has_subtree;   /* one of those has had subtasks */
+    _Atomic bool is_spent;      /* a call has come back that should not run again here */
+    _Atomic bool has_given_up;  /* its root is cancelled, and returns no value */
+} pxi_repeats;
+
 typedef struct pxi_pool_run {
     uint64_t id;
     uint32_t attempt;
@@ -131,6 +140,7 @@ typedef struct pxi_pool_run {
     pxi_orphan_table *orphans; /* that its subtasks may adopt; NULL = none */
     _Atomic bool has_written;  /* a task below it has overwritten or removed a file */
     _Atomic bool has_sent;     /* some of its subtasks have left */
+    pxi_repeats repeats;
     pxi_list in_pool;
     pxi_list away; /* branches of which subtasks have left; under pool->lock */
     _Atomic bool stopped;
@@ -199,6 +209,7 @@ struct pxi_item {
     pxi_list in_request;       /* that it waits for */
     pxi_kept_subtask *kept;    /* its name in each run of the root; NULL = none */
     _Atomic bool cancelled;    /* spawned or asynchronous: its result is no longer wanted */
+    _Atomic bool repeats;      /* its task is in px_call_repeat () */
     bool finished, given;
     bool bound;            /* its result may depend on its job: see pxi_fiber_bind () */
     bool returned;         /* has not started, and its parent is to run it (starved.c) */
@@ -211,7 +222,7 @@ struct pxi_item {
     bool in_block;    /* lies in a large page, with others (stock.c) */
     uint8_t n_others; /* items that ended with it; their addresses replace its inline input */
     size_t result_size;
-    pxi_bytes *result; /* NULL = inline, or none. With result_size 0: see pxi_call_keep_thrown () */
+    pxi_bytes *result; /* NULL = inline, or none. With result_size 0: see pxi_call_hear () */
     pxi_failures failures;
     union {
         uint8_t inline_result[ITEM_RESULT_INLINE] __attribute__ ((aligned (16)));
@@ -524,6 +535,8 @@ struct pxi_pool {
     uint64_t outside_ns; /* since this time */
     void *job_state;     /* of px_task_job_state (); NULL = none */
     void (*release_job_state) (void *state);
+    void *call_state; /* of px_call_state (); NULL = none */
+    void (*release_call_state) (void *state);
     pxi_nesting nesting; /* not under `lock`; last, away from the fields that all tasks read */
 };
 

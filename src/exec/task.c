@@ -443,6 +443,8 @@ void pxi_task_execute (pxi_fiber *fiber, pxi_item *item)
     bool nests = (item->busy & BUSY_BRANCHED) || pxi_task_spawned (&task) ||
                  (fiber->thread == thread && thread->n_until_look != n_until_look);
     pxi_task_end (&task, code);
+    if (__builtin_expect (!item->owner, 0))
+        pxi_call_end_root (item);
     item->bound = pxi_fiber_n_bound (fiber) != n_bound;
     if (__builtin_expect (began_ns != 0, 0)) {
         if (code == PX_OK && item->code == PX_OK)

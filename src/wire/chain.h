@@ -41,9 +41,10 @@ typedef struct pxi_chain {
     /* of a call without a value: the bytes of px_call_threw (); more than PX_THROWN_SIZE_MAX are left out */
     const void *thrown;
     size_t thrown_size;
-    bool bound;       /* the result may depend on the job: others must not reuse it */
-    bool has_written; /* as in pxi_pool_run */
-    void *memory;     /* everything above lies in it */
+    uint32_t n_repeats; /* the most times that a subtree below it has run again (exec/call.c) */
+    bool bound;         /* the result may depend on the job: others must not reuse it */
+    bool has_written;   /* as in pxi_pool_run */
+    void *memory;       /* everything above lies in it */
 } pxi_chain;
 
 /* NULL when out of memory. Over the limits: cut and counted, never an error. */

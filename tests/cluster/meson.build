@@ -291,7 +291,8 @@ test('cluster-debugging', pytest, args: files('library/test_debugging.py'), prot
 if has_cpp
   test('cluster-exceptions', pytest, args: files('library/test_exceptions.py'), protocol: 'tap', suite: 'cluster',
     timeout: 400, depends: [peerd, px_exec, px_program,
-      executable('exceptions', 'programs/exceptions.cpp', dependencies: peerexec_dep)])
+      executable('exceptions', 'programs/exceptions.cpp', dependencies: peerexec_dep),
+      executable('repeats', 'programs/repeats.cpp', dependencies: peerexec_dep)])
   test('cluster-tree-report', pytest, args: files('monitoring/test_tree_report.py'), protocol: 'tap', suite: 'cluster',
     timeout: 200, depends: [peerd, px_exec, px_program,
       executable('reported', 'programs/reported.cpp', dependencies: peerexec_dep)])

@@ -97,6 +97,8 @@ inline void name_task (char (&name)[PX_NAME_SIZE_MAX + 1], std::string_view type
     }
 }
 
+template <class Body> void run_as_root (const px_typed_task &typed, Body &&body); /* roots.hpp */
+
 template <class F> using verb_of = decltype (F::px_verb);
 template <class F> using version_of = decltype (F::px_version);
 
@@ -229,20 +231,49 @@ struct frame : frame_of<result_of<F, Args...>>,
         of (input).thrown = wrap_description (bytes, size);
     }
 
-    /* Get the exception or the result of a call that has no result, unless it has thrown on this host. */
-    __attribute__ ((cold)) static px_err rerun (px_task *task, const void *input, void *) noexcept
+    std::optional<px_err> reproduce_thrown () noexcept
+    {
+        if (!this->thrown)
+            return std::nullopt;
+        return reproduce (this->thrown, [this] (writer &to) { save_parts (to); });
+    }
+
+    /* Repeat the origin of the exception, or else the call itself. */
+    __attribute__ ((cold)) static px_err repeat (px_task *task, void *input) noexcept
     {
         frame &self = of (input);
-        if (self.thrown) {
-            const auto save = [&] (writer &to) { self.save_parts (to); };
-            if (const std::optional<px_err> ending = reproduce (self.thrown, save))
-                return *ending;
-        }
+        if (const std::optional<px_err> ending = self.reproduce_thrown ())
+            return *ending;
         std::string origin = self.as_origin (false);
         const px_err ending = run_here (task, input, nullptr);
         if (!unwrap<traced_exception> (self.thrown))
             attach_recipe (self.thrown, std::move (origin));
         return ending;
+    }
+
+    /* Get the exception or the result of a call that has no result, unless it has thrown on this host. Outside of
+     * tasks, a repeat is a job, because otherwise each of its subtasks would be one, and could leave. */
+    __attribute__ ((cold)) static px_err rerun (px_task *task, const void *input, void *) noexcept
+    try {
+        frame &self = of (input);
+        call *own = &self;
+        recall (task, self.thrown);
+        if (!needs_origin (self.thrown)) {
+            if (const std::optional<px_err> ending = self.reproduce_thrown ())
+                return *ending;
+        }
+        if (!task) {
+            detail::run_as_root (
+                typed, [&] (px_task *root) { check (px_call_repeat (root, repeat, &own)); });
+            return PX_OK;
+        }
+        const px_err ending = px_call_repeat (task, repeat, &own);
+        if (ending != PX_OK)
+            self.thrown = nullptr; /* it may still be a description */
+        return ending;
+    } catch (...) {
+        of (input).thrown = std::current_exception ();
+        return PX_OK;
     }
 
     /* The input has the size of the program, which tells other builds apart, the tables that are not broadcast, the
@@ -293,7 +324,7 @@ struct frame : frame_of<result_of<F, Args...>>,
         size_t size;
         const char *broadcast = static_cast<const char *> (px_task_shared (task, &size));
         const std::string_view inlined = from.take (load<uint64_t> (from));
-        std::vector<std::shared_ptr<const void>> tables;
+        held_tables tables;
         from.find_table = [&] (const table_type *type, size_t index) {
             tables.push_back (read_table (
                 inlined.empty () ? std::string_view (broadcast, size) : inlined, type, index));
@@ -311,7 +342,7 @@ struct frame : frame_of<result_of<F, Args...>>,
             std::exception_ptr thrown;
             const px_err code = code_of_current (thrown);
             if (code == PX_OK && !has_returned && !has<version_of, F>)
-                describe_current (task, recipe);
+                describe_current (task, recipe, tables);
             if (code == PX_OK)
                 px_task_fail_caught (task); /* the message, if the call has resources */
             return code != PX_OK ? code : px_task_return (task, nullptr, 0);

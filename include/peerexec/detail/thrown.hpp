@@ -5,7 +5,10 @@
  * types that hold only a text, and for those of exception.hpp, the recipe builds the object. For all others it repeats
  * the origin, which is the innermost call that has thrown and whose input is still known. That includes
  * std::bad_alloc and std::system_error, which may not recur on another host. If the recipe does not throw the same type
- * and text, the caller runs its own call again. */
+ * and text, the caller runs its own call again. px_call_repeat () bounds the cost of both.
+ *
+ * A process keeps an exception whose origin it has sent. If the exception comes back on its way up, the process takes
+ * the object instead of repeating the origin. */
 #ifndef PEEREXEC_THROWN_HPP
 #define PEEREXEC_THROWN_HPP
 
@@ -108,6 +111,57 @@ inline std::string fingerprint_of_current ()
     return {reinterpret_cast<const char *> (sums), sizeof sums};
 }
 
+/* A description is a fingerprint, one of these bytes, and a recipe. */
+constexpr char by_value = 'v', by_origin = 'o';
+constexpr size_t recipe_offset = fingerprint_size + 1;
+
+/* ---- exceptions that have left this process ---------------------------------------------------- */
+
+using held_tables = std::vector<std::shared_ptr<const void>>;
+
+/* The latest ones of a job. No handler has seen them, or they would have no recipe. Each is taken at most once, so no
+ * two handlers share an object. */
+class departed_exceptions
+{
+  public:
+    /* Return nullptr outside of tasks, or without memory. */
+    static departed_exceptions *of (px_task *task) noexcept
+    {
+        const auto make = [] () -> void * { return new (std::nothrow) departed_exceptions; };
+        const auto release = [] (void *all) { delete static_cast<departed_exceptions *> (all); };
+        return task ? static_cast<departed_exceptions *> (px_call_state (task, make, release))
+                    : nullptr;
+    }
+
+    /* The exception may point into the tables. The oldest entry is destroyed without the lock. */
+    void keep_current (const std::string &description, const held_tables &tables)
+    {
+        entry added = {tables, description, std::current_exception ()};
+        const std::lock_guard<std::mutex> locked (lock_);
+        std::swap (added, entries_[n_added_++ % std::size (entries_)]);
+    }
+
+    std::exception_ptr take (const std::string &description)
+    {
+        const std::lock_guard<std::mutex> locked (lock_);
+        for (entry &one : entries_) {
+            if (one.thrown && one.description == description)
+                return std::exchange (one.thrown, nullptr);
+        }
+        return nullptr;
+    }
+
+  private:
+    struct entry {
+        held_tables tables;
+        std::string description;
+        std::exception_ptr thrown;
+    };
+    std::mutex lock_;
+    entry entries_[64];
+    size_t n_added_ = 0;
+};
+
 /* ---- the remote host --------------------------------------------------------------------------- */
 
 template <class Standard> [[gnu::visibility ("hidden")]] void throw_standard (reader &from)
@@ -158,18 +212,41 @@ checked_recipe (const std::string &fingerprint, const std::function<thrower *(wr
 }
 
 /* Send the description of the current exception with the result of a shipped call. `origin` may be empty. */
-[[gnu::visibility ("hidden")]] inline void describe_current (px_task *task,
-                                                             const std::string &origin) noexcept
+[[gnu::visibility ("hidden")]] inline void
+describe_current (px_task *task, const std::string &origin, const held_tables &tables) noexcept
 try {
     std::string description = fingerprint_of_current ();
     const std::string value = value_of_current (description);
-    description += value.empty () ? origin : value;
-    if (description.size () > fingerprint_size)
-        px_call_threw (task, description.data (), description.size ());
+    description += value.empty () ? by_origin + origin : by_value + value;
+    if (description.size () == recipe_offset)
+        return;
+    px_call_threw (task, description.data (), description.size ());
+    if (departed_exceptions *const all = value.empty () ? departed_exceptions::of (task) : nullptr)
+        all->keep_current (description, tables);
 } catch (...) {
 }
 
 /* ---- the caller's host ------------------------------------------------------------------------- */
+
+/* Replace a remote_exception by the object that has left this process earlier, if there is one. */
+inline void recall (px_task *task, std::exception_ptr &thrown) noexcept
+try {
+    const remote_exception *const remote = unwrap<remote_exception> (thrown);
+    departed_exceptions *const all = remote ? departed_exceptions::of (task) : nullptr;
+    if (std::exception_ptr kept = all ? all->take (remote->description) : nullptr) {
+        attach_recipe (kept, remote->description.substr (recipe_offset));
+        thrown = kept;
+    }
+} catch (...) {
+}
+
+/* Return whether reproduce () would repeat a call. */
+inline bool needs_origin (const std::exception_ptr &thrown) noexcept
+{
+    const remote_exception *const remote = unwrap<remote_exception> (thrown);
+    return remote && remote->description.size () > recipe_offset &&
+           remote->description[fingerprint_size] == by_origin;
+}
 
 /* Replace a remote_exception by the exception itself, and return what the call returns. Return nothing, with `thrown`
  * empty, if the call has to run again. `save` writes the call's arguments, whose tables the recipe may use. */
@@ -180,7 +257,7 @@ try {
     if (!remote)
         return PX_OK;
     const std::string description = std::move (remote->description);
-    const std::string recipe = description.substr (fingerprint_size);
+    const std::string recipe = description.substr (recipe_offset);
     std::vector<table_ref> tables;
     writer counter;
     counter.is_input = false;

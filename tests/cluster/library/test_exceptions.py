@@ -17,8 +17,8 @@ CAUGHT = {'domain_error': 'St12domain_error singular', 'own': 'own singular 7', 
 
 
 @pytest.fixture
-def run(build, scratch):
-    """Return a function that returns what the program has caught, and how often each leaf was computed."""
+def cluster(build, scratch):
+    """Start the workers, and return the options with which a program uses only them."""
     environment = {**harness.ENVIRONMENT, 'XDG_CACHE_HOME': str(scratch / 'cache')}
     with contextlib.ExitStack() as stack:
         joins = []
@@ -27,14 +27,36 @@ def run(build, scratch):
                                    *[word for address in joins for word in ('--join', address)], modules=(),
                                    env=environment)
             joins.append(stack.enter_context(worker).address)
+        yield '--px-cluster', 'none', '--px-join', joins[0], '--px-want', HOSTS - 1, '--px-not-here'
 
-        def run_program(kind, way):
-            done = harness.run(build / 'tests/cluster/exceptions', '--px-cluster', 'none', '--px-join', joins[0],
-                               '--px-want', HOSTS - 1, '--px-not-here', kind, way, cwd=scratch)
-            assert done.returncode == 0 and not done.stderr, done
-            return done.stdout.strip(), collections.Counter(map(int, (scratch / 'leaves').read_text().split()))
 
-        yield run_program
+@pytest.fixture
+def run(build, scratch, cluster):
+    """Return a function that returns what the program has caught, and how often each leaf was computed."""
+    def run_program(kind, way):
+        done = harness.run(build / 'tests/cluster/exceptions', *cluster, kind, way, cwd=scratch)
+        assert done.returncode == 0 and not done.stderr, done
+        return done.stdout.strip(), collections.Counter(map(int, (scratch / 'leaves').read_text().split()))
+
+    return run_program
+
+
+@pytest.fixture
+def run_tree(build, scratch, cluster):
+    """Return a function that checks the answer of a deep tree, and returns the processes that ran each leaf."""
+    def run_program(*arguments):
+        program, alone = build / 'tests/cluster/repeats', scratch / 'alone'
+        alone.mkdir()
+        serial = harness.run(program, '--px-cluster', 'none', '--px-slots', 1, *arguments, 'alone', cwd=alone)
+        done = harness.run(program, *cluster, *arguments, cwd=scratch)
+        assert serial.stdout and (done.returncode, done.stdout, done.stderr) == (0, serial.stdout, ''), done
+        processes = collections.defaultdict(list)
+        for leaf, process in map(str.split, (scratch / 'leaves').read_text().splitlines()):
+            processes[int(leaf)].append(process)
+        assert len({one[0] for one in processes.values()}) > 1, 'the tree has not spread'
+        return [processes[leaf] for leaf in sorted(processes)]
+
+    return run_program
 
 
 def once(*levels):
@@ -91,3 +113,19 @@ def test_a_system_error_must_recur_on_the_submitter(run):
     """The submitter repeats the call that threw, which succeeds there, and then its own call."""
     caught, counts = run('host', 'spawn')
     assert caught == 'value 7' and counts[THROWER] > HOSTS
+
+
+@pytest.mark.parametrize('shape, handler, way', [
+    *[(shape, 'rethrow', 'spawn') for shape in ('comb', 'list', 'balanced')],
+    *[('comb', handler, 'spawn') for handler in ('catch', 'flip', 'swallow')],
+    *[('comb', 'swallow', way) for way in ('async', 'for_each', 'memoized')]])
+def test_handlers_at_every_level_repeat_a_leaf_at_most_three_times(run_tree, shape, handler, way):
+    """The leaf that throws may also be repeated alone."""
+    *others, thrower = run_tree(shape, handler, way)
+    assert max(map(len, others)) <= 4 and len(thrower) <= 4 + HOSTS
+
+
+@pytest.mark.parametrize('shape', ['comb', 'list', 'balanced'])
+def test_without_handlers_a_process_repeats_the_call_that_threw_only_once(run_tree, shape):
+    *others, thrower = run_tree(shape, 'none', 'spawn')
+    assert max(map(len, others)) == 1 and len(set(thrower[1:])) == len(thrower[1:])
