@@ -370,7 +370,7 @@ def the_version_is_the_same_everywhere(project):
 
 
 # Update the digest when the messages change. If a release has the recorded version, raise PXI_WIRE_VERSION first.
-WIRE_VERSION, WIRE_DIGEST = 2, 'd5a9e5d6c37f9933'
+WIRE_VERSION, WIRE_DIGEST = 2, 'a8aa294c57185b65'
 
 
 def changed_messages_have_a_new_version(project):
