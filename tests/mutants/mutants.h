@@ -24,7 +24,7 @@
     X (DISPATCH_TWICE, 2, "a dispatch that comes twice starts nothing twice")                      \
     X (PROBE_TWICE, 2, "a probe that comes twice starts nothing twice")                            \
     X (RESULT_TWICE, 5, "the first result ends the other attempts")                                \
-    X (RESULT_OF_FORMER_ATTEMPT, 43, "a result counts for its own attempt only")                   \
+    X (RESULT_OF_FORMER_ATTEMPT, 4, "a result counts for its own attempt only")                    \
     X (RESULT_OF_WRONG_PEER, 62, "a result counts from the peer that has the attempt only")        \
     X (NUMBER_IGNORED, 1, "the branch number caps the remote subtasks of a branch")                \
     X (BUDGET_IGNORED, 13, "speculation stays within its budget")                                  \
@@ -46,7 +46,7 @@
     X (LARGE_INPUTS_PILE_UP, 60, "no inputs are sent for slots whose inputs are on their way")     \
     X (LARGE_LEASE_LAPSES, 12, "a slot is held while its input arrives")                           \
     X (LARGE_SHARED_TWICE, 64, "a shared input that is on its way is not sent again")              \
-    X (BRING_FOR_EACH, 3, "a program is asked for once, whoever waits for it")                     \
+    X (BRING_FOR_EACH, 7, "a program is asked for once, whoever waits for it")                     \
     X (BRING_IGNORED, 3, "subtasks go only to peers that have their program")                      \
     X (BRING_ONCE, 7, "a program that has not come is asked for again")                            \
     X (BRING_ANEW, 7, "another peer is asked for the rest of a program")                           \
@@ -59,7 +59,7 @@
     X (REQUEST_CYCLES_KEPT, 16, "a job fails if its requests wait for each other")                 \
     X (HEIR_NEVER, 18, "an heir goes on with the job of a lost peer")                              \
     X (HEIR_FOREVER, 157, "a lost heir is replaced")                                               \
-    X (HEIR_KNOWS_NOTHING, 9, "heirs get what has ended")                                          \
+    X (HEIR_KNOWS_NOTHING, 27, "heirs get what has ended")                                         \
     X (HEIR_TWICE, 86, "of two roots one stops")                                                   \
     X (HEIR_UNSYNCED, 1, "an heir with a journal confirms what is on disk")                        \
     X (ONCE_AGAIN, 3, "a subtask that starts at most once and was lost is not started again")      \
@@ -71,7 +71,7 @@
     X (DATA_ANY_BYTES, 41, "a holder sends only the computation that is asked for")                \
     X (DATA_ANY_PART, 5, "a copy serves only the bytes that it has")                               \
     X (DATA_ROOM_IGNORED, 1, "results without room go to disk, or travel home")                    \
-    X (DATA_SLOT_KEPT, 408, "a task that waits for lost data gives its slot back")                 \
+    X (DATA_SLOT_KEPT, 742, "a task that waits for lost data gives its slot back")                 \
     X (DATA_NOT_REDONE, 7, "a lost result is computed again")                                      \
     X (DATA_ASKED_ONCE, 1, "data that has not come is asked for again")                            \
     X (DATA_HELD_FOREVER, 35, "the data of a lost owner is dropped")                               \

@@ -79,7 +79,7 @@ refuses 'or a range A..B with A <= B' --seeds 5..1
 refuses 'not a fault' --faults crush
 refuses 'not a whole number from 1 to 4' --tune 5
 refuses 'not allowed with --tune' --tune 1 --swarm
-refuses 'not split, random, flat or recurrence' --tree oak
+refuses 'not split, fork, random, flat or recurrence' --tree oak
 refuses 'not a parameter of a task tree' --tree flat:size=3
 refuses 'not a duration' --tree flat:leaf=10
 refuses 'not expected' more

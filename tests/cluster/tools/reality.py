@@ -31,7 +31,7 @@ RUNS = [
 
 # arguments, words of stderr
 REFUSALS = [
-    (['--tree', 'oak'], 'not split, random, flat or recurrence'),
+    (['--tree', 'oak'], 'not split, fork, random, flat or recurrence'),
     (['--tree', 'recurrence'], 'share no results'),
     (['--fault', 'tired'], 'none, killed or frozen'),
     (['--peers', 3, '--victim', 4], 'fewer peers'),
