@@ -56,7 +56,7 @@ def machine_text(results: dict[str, Any]) -> str:
     times = sorted(result['began'] for result in results.values())
     versions = {f'{name} {version}' for result in results.values()
                 for name, version in result.get('versions', {}).items() if version}
-    return '\n'.join(textwrap.fill(line, 120, subsequent_indent='  ') for line in [
+    return '\n'.join(textwrap.fill(line, 120, subsequent_indent='  ', break_on_hyphens=False) for line in [
         f'- **Date:** {times[0]} to {times[-1].removeprefix(times[0][:11])} UTC',
         '- **Machine:** ' + each('{processor}, {processors} CPUs, {memory_mib:,} MiB of memory, Linux {kernel}'),
         '- **peerexec:** ' + each('{version}, {build} build, {compiler}') + f', commit {usual}{others}',
