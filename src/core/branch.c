@@ -771,6 +771,17 @@ void pxi_branch_message (pxi_core *core, pxi_peer *from, const pxi_result_messag
 
 /* ---- endings -------------------------------------------------------------------------------- */
 
+pxi_subtask *pxi_branch_handed (pxi_core *core, const pxi_event *event, bool is_known)
+{
+    const pxi_taken *taken = event->taken;
+    pxi_job *job = pxi_job_find (core, event->job);
+    if (job && !is_known && !pxi_map_get (&core->subtasks, taken->subtask, NULL))
+        return pxi_branch_subtask (core, job, taken);
+    pxi_core_forget (core, taken->attempt.blob);
+    pxi_core_forget (core, taken->attempt.shared_blob);
+    return NULL;
+}
+
 /* Return the subtask if it has no outcome yet, else NULL. */
 static pxi_subtask *open_subtask (const pxi_core *core, uint64_t id)
 {

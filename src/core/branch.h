@@ -14,6 +14,8 @@ pxi_subtask *pxi_branch_subtask_new (pxi_core *core, pxi_job *job, const pxi_tak
 pxi_subtask *pxi_branch_subtask (pxi_core *core, pxi_job *job, const pxi_taken *taken);
 pxi_attempt_state *pxi_branch_attempt (pxi_core *core, pxi_subtask *subtask, pxi_peer *peer,
                                        bool speculative);
+/* Make the subtask of a PXI_EV_HANDED. NULL = its job has ended, it is known already, or there is no room. */
+pxi_subtask *pxi_branch_handed (pxi_core *core, const pxi_event *event, bool is_known);
 /* Make an attempt for an orphan at `holder` (NULL = here). It begins no work, so the branch number does not stop it. */
 pxi_attempt_state *pxi_branch_adoption (pxi_core *core, pxi_subtask *subtask, pxi_peer *holder);
 /* Cancel one of two attempts of a subtask. */

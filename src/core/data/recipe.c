@@ -324,16 +324,10 @@ static bool is_full (const pxi_core *core, const pxi_subtask *subtask)
 void pxi_recipe_handed (pxi_core *core, const pxi_event *event)
 {
     const pxi_taken *taken = event->taken;
-    pxi_job *job = pxi_job_find (core, event->job);
-    if (!job || pxi_map_get (&core->subtasks, taken->subtask, NULL) ||
-        of_subtask (core, taken->subtask)) {
-        pxi_core_forget (core, taken->attempt.blob);
-        pxi_core_forget (core, taken->attempt.shared_blob);
-        return;
-    }
-    pxi_subtask *subtask = pxi_branch_subtask (core, job, taken);
+    pxi_subtask *subtask = pxi_branch_handed (core, event, of_subtask (core, taken->subtask));
     if (!subtask)
         return;
+    pxi_job *job = subtask->job;
     if (is_full (core, subtask)) {
         ACT (core, PXI_DO_COMPLETE, .job = job->id, .subtask = subtask->id,
              .result = PXI_RESULT_FAILED, .err = PX_EFULL, .peer = core->self.id,

@@ -325,18 +325,11 @@ static bool adopt (pxi_core *core, pxi_subtask *subtask, const pxi_orphan *orpha
 
 void pxi_adopt_handed (pxi_core *core, const pxi_event *event)
 {
-    const pxi_taken *taken = event->taken;
-    pxi_job *job = pxi_job_find (core, event->job);
-    if (!job || pxi_map_get (&core->subtasks, taken->subtask, NULL)) {
-        pxi_core_forget (core, taken->attempt.blob);
-        pxi_core_forget (core, taken->attempt.shared_blob);
-        return;
-    }
-    pxi_subtask *subtask = pxi_branch_subtask (core, job, taken);
+    pxi_subtask *subtask = pxi_branch_handed (core, event, false);
     if (!subtask)
         return;
     const pxi_orphan orphan =
-        take_entry (pxi_map_pointer (&core->runs, taken->run), subtask->spec.name.digest[0]);
+        take_entry (pxi_map_pointer (&core->runs, event->taken->run), subtask->spec.name.digest[0]);
     if (!orphan.holder || !adopt (core, subtask, &orphan))
         pxi_branch_give_back (core, subtask);
 }
