@@ -689,7 +689,7 @@ typedef struct pxi_orphans_message {
     X (CHASE, 24)         /* from home to home: looks for requests that wait for each other */     \
     X (INHERIT, 25)       /* to an heir: the root of a job, or results of its subtasks */          \
     X (HEIR, 26)          /* to an INHERIT, and other words about a kept root */                   \
-    X (DATA, 27)          /* about results that stay */                                            \
+    X (DATA, 27)          /* about resident results */                                             \
     X (ORPHANS, 28)       /* about subtrees whose master is lost */
 
 typedef enum pxi_message_kind {

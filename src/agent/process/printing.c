@@ -176,7 +176,7 @@ pxi_bytes *pxi_printing_last (const pxi_agent_job *job)
 
 /* ---- while the job is here ------------------------------------------------------------------- */
 
-/* Send the text of an adopted result, which travels alone in its message, and only once. */
+/* Send the text of an adopted result, which is sent in a message of its own, and only once. */
 static void send_spare_text (pxi_agent *agent, const pxi_action *send, const pxi_returned *result)
 {
     pxi_spare_text *text = pxi_spare_text_find (agent, result->blob);

@@ -1,6 +1,6 @@
 /* Orphans: finished and running subtrees whose master is lost (docs/protocol.md, rule 25).
  *
- * The subtasks that one run sends out are its *family*. Each has a name, which is a digest of its task and input. Their
+ * The subtasks that one run sends out are its *family*. Each has a name, which is a hash of its task and input. Their
  * workers keep the results while the run lasts (keep.c). When the run is lost or is to be repeated, its master becomes
  * the family's *guardian*: it asks all peers what they have, and gives the list to the next attempt, which passes it on
  * to its descendants. A subtask there with a listed name does not run, but adopts the orphan (adopt.c): it becomes an
@@ -32,7 +32,7 @@ void pxi_orphans_free_all (pxi_core *core);
 uint32_t pxi_orphans_count (const pxi_core *core);
 /* The master of a run no longer wants it, or is lost. Return true if the run goes on all the same. */
 bool pxi_orphans_outlives (pxi_core *core, pxi_run *run, bool is_lost);
-/* A run has ended. Answer its adopter, and keep its result if that is worth it. Takes event->spare. */
+/* A run has ended. Answer its adopter, and keep its result if there is room. Takes event->spare. */
 void pxi_orphans_finished (pxi_core *core, pxi_run *run, const pxi_event *event);
 /* Add reports on the runs that others have adopted from this master. Return the new number of reports. */
 uint32_t pxi_orphans_report (const pxi_core *core, const pxi_peer *master, pxi_report *reports,
