@@ -84,7 +84,7 @@ static bool set_up (const px_peer *peer, const px_loop *loop)
     pthread_mutex_lock (&setup_lock);
     handles_fork = handles_fork || pthread_atfork (NULL, NULL, after_fork) == 0;
     if (loop && !has_threads) {
-        pxi_loop_setup_threads (peer, loop);
+        pxi_loop_setup_threads (peer);
         has_threads = true;
     }
     if (handles_fork && !loops)

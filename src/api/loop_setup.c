@@ -14,7 +14,6 @@
 #include "api/plugin.h"
 #include "base/print.h"
 #include "base/thread.h"
-#include "module/symbols.h"
 #include "snapshot/nest.h"
 #include "snapshot/slot.h"
 
@@ -103,27 +102,10 @@ static void catch_overflows (const px_peer *peer)
     sigaction (SIGSEGV, &action, NULL);
 }
 
-/* ---- thread numbers of OpenMP ----------------------------------------------------------------- */
-
-/* Compilers also call that function for each region, so it proves a mistake only in a file without any. */
-static void check_thread_numbers (const px_loop *loop)
-{
-    const void *code = (const void *)(uintptr_t)loop->code;
-    if (pxi_symbol_is_dynamic (code, "omp_get_thread_num") &&
-        !pxi_symbol_is_dynamic (code, "GOMP_parallel") &&
-        !pxi_symbol_is_dynamic (code, "__kmpc_fork"))
-        fprintf (stderr,
-                 "%s: the program calls omp_get_thread_num (), which returns 0 in all threads of a "
-                 "peerexec loop. If items choose a buffer by that number, they overwrite each "
-                 "other's data: use px_loop_slot () and px_loop_slots () instead\n",
-                 program_invocation_name);
-}
-
-void pxi_loop_setup_threads (const px_peer *peer, const px_loop *loop)
+void pxi_loop_setup_threads (const px_peer *peer)
 {
     if (peer)
         pxi_item_stack_raise (pxi_agent_configuration (peer->agent)->stack_size,
                               (uint32_t)px_loop_slots ());
     catch_overflows (peer);
-    check_thread_numbers (loop);
 }

@@ -1,5 +1,5 @@
-/* The preparation of a process for its first parallel loop. It chooses the size of the items' stacks, prepares
- * to report their overflow, and looks for OpenMP calls that a port has left behind. */
+/* The preparation of a process for its first parallel loop. It chooses the size of the items' stacks, and prepares
+ * to report their overflow. */
 #ifndef PXI_API_LOOP_SETUP_H
 #define PXI_API_LOOP_SETUP_H
 
@@ -8,6 +8,6 @@
 /* Before any loop outside a task. Any thread. After the first call, this only reads. */
 void pxi_loop_setup_process (void);
 /* Before the first loop that gets the process's threads. `peer` may be NULL. */
-void pxi_loop_setup_threads (const px_peer *peer, const px_loop *loop);
+void pxi_loop_setup_threads (const px_peer *peer);
 
 #endif

@@ -64,6 +64,11 @@ bool pxi_round_recall (pxi_round *round)
     return false;
 }
 
+uint64_t pxi_round_watch_flags (pxi_round *round)
+{
+    return PX_FOREVER;
+}
+
 bool pxi_round_is_over (pxi_round *round)
 {
     return true;

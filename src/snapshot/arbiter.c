@@ -185,12 +185,12 @@ size_t pxi_arbiter_n_open (const pxi_arbiter *arbiter)
     return n_open (arbiter);
 }
 
-uint64_t pxi_arbiter_away_ns (const pxi_arbiter *arbiter)
+uint64_t pxi_arbiter_away_ns (const pxi_arbiter *arbiter, size_t *index)
 {
     uint64_t began_ns = arbiter->facts.now_ns;
     for (size_t i = arbiter->first_open; i < arbiter->setup.chunks->n; i++) {
-        if (arbiter->entries[i].state == AWAY)
-            began_ns = pxi_min (began_ns, arbiter->entries[i].began_ns);
+        if (arbiter->entries[i].state == AWAY && arbiter->entries[i].began_ns < began_ns)
+            began_ns = arbiter->entries[ *index = i].began_ns;
     }
     return arbiter->facts.now_ns - began_ns;
 }

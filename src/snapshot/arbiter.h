@@ -10,7 +10,7 @@ typedef enum pxi_round_end {
     PXI_ROUND_DONE, /* its chunks are taken, an item has ended the loop, or its snapshot is void */
     PXI_ROUND_DECLINED, /* too many snapshots, no free slot number, or its nest loses time */
     PXI_ROUND_STOPPED,  /* an item did what a remote host cannot */
-    PXI_ROUND_FAILED,   /* there is no snapshot or no job, or items conflict */
+    PXI_ROUND_FAILED,   /* there is no snapshot or no job, or items conflict or miss a flag */
     PXI_ROUND_NOBODY,   /* the hosts that the user has asked for are missing */
 } pxi_round_end;
 
@@ -112,8 +112,8 @@ size_t pxi_arbiter_n_offered (const pxi_arbiter *arbiter);
 size_t pxi_arbiter_n_unfinished (const pxi_arbiter *arbiter);
 /* Return the number of chunks that have neither a result nor a local thread. */
 size_t pxi_arbiter_n_open (const pxi_arbiter *arbiter);
-/* Return the age of the oldest chunk that a worker has; 0 = there is none. */
-uint64_t pxi_arbiter_away_ns (const pxi_arbiter *arbiter);
+/* Return the age of the oldest chunk that a worker has, and set its index; 0 = there is none. */
+uint64_t pxi_arbiter_away_ns (const pxi_arbiter *arbiter, size_t *index);
 /* Return whether a thread should ask for a step. */
 bool pxi_arbiter_has_work (const pxi_arbiter *arbiter);
 /* Return whether no further chunk will be taken. */

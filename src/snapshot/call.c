@@ -164,9 +164,9 @@ static void help_task (void *context, uint32_t member, const void *waiter)
 static pxi_team_offer *open_offer (pxi_call *of)
 {
     if (!of->hosts.task.pool)
-        return pxi_team_open (of->loops->team, of->slots, help, of);
+        return pxi_team_open (of->loops->team, of->outermost->crew, of->slots, help, of);
     return (task_helpers_max (of) ? pxi_team_open : pxi_team_open_quietly) (
-        of->loops->team, (uint32_t)pxi_max (of->slots, of->hosts.task.slots), help_task, of);
+        of->loops->team, NULL, (uint32_t)pxi_max (of->slots, of->hosts.task.slots), help_task, of);
 }
 
 /* ---- the ticker ------------------------------------------------------------------------------- */
@@ -251,7 +251,7 @@ static void run_round (pxi_call *of)
         pxi_round_work (of->round);
         if (pxi_round_is_over (of->round))
             break;
-        pxi_judge_await (of, epoch);
+        pxi_judge_await (of, epoch, pxi_round_watch_flags (of->round));
     }
     if (draws)
         pxi_ticker_remove (&of->loops->ticker, &of->tick);

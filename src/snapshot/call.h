@@ -3,6 +3,7 @@
 #define PXI_SNAPSHOT_CALL_H
 
 #include "core/limits.h"
+#include "snapshot/code/traps.h"
 #include "snapshot/locals.h"
 #include "snapshot/overlap.h"
 #include "snapshot/run.h"
@@ -17,6 +18,7 @@ struct pxi_loops {
     pxi_team *team;
     pxi_ticker ticker;
     pxi_sites sites;
+    pxi_traps_cache traps;
     pthread_mutex_t starting;   /* held while the job is submitted */
     _Atomic double snapshot_ns; /* measured cost of a snapshot; 0 = none was taken */
     _Atomic double chunk_ns;    /* mean time of the last outermost branch's subtasks */
@@ -61,6 +63,9 @@ typedef struct pxi_call {
     struct pxi_call *outermost; /* of its nest; may be itself */
     bool nests;                 /* its items' loops may run in parallel */
     uint32_t slots;             /* local threads that may run its items */
+    /* In an outermost call whose items need OpenMP's threads. */
+    pxi_crew *crew;          /* NULL = it does not run in a region */
+    uint32_t n_unused_slots; /* for lack of such threads */
     double unit_ns;
     atomic_uint n_granted_helpers; /* in the outermost loop of a task with CPUs of its own */
     bool may_leave;
@@ -121,8 +126,8 @@ void pxi_judge_begin (pxi_call *call);
 void pxi_judge_end (pxi_call *call);
 /* Return whether the nest of a call has lost too much time to other hosts. */
 bool pxi_judge_keeps_local (const pxi_call *call);
-/* In the caller's thread, when its round has no work for it: wait for a later epoch, or find it work. */
-void pxi_judge_await (pxi_call *call, uint64_t epoch);
+/* In the caller's thread, when its round has no work for it: wait as pxi_call_wait () does, or find it work. */
+void pxi_judge_await (pxi_call *call, uint64_t epoch, uint64_t deadline_ns);
 /* Note the work of an inner loop that has ended. */
 void pxi_judge_note_work (const pxi_loop *inner, double work_ns);
 /* Count the time since `began_ns`, in which this thread has worked for a branch instead of running items. */

@@ -127,8 +127,8 @@ static pxi_bytes *ask_child (pxi_snapshot *snapshot, const pxi_snapshot_question
     pxi_scan_reply reply = {0};
     buffer *found =
         question->n_pages >= SHARED_PAGES_MIN ? take_spare (capture, &capture->spare_shared) : NULL;
-    const bool has_reply =
-        exchange (snapshot, (pxi_scan_request){found ? found->bytes : NULL}, question, &reply);
+    const bool has_reply = exchange (
+        snapshot, (pxi_scan_request){.answer = found ? found->bytes : NULL}, question, &reply);
     *cpu_ns = reply.cpu_ns;
     if (has_reply && !found)
         found = receive (snapshot, reply.size);
@@ -162,6 +162,18 @@ bool pxi_snapshot_check_files (pxi_snapshot *snapshot, uint64_t *address)
     const bool is_unchanged = answer && !*address;
     pxi_bytes_release (answer);
     return is_unchanged;
+}
+
+pxi_trial_state pxi_snapshot_try (pxi_snapshot *snapshot, pxi_trial trial)
+{
+    pxi_scan_reply reply;
+    pxi_trial_state state;
+    pthread_mutex_lock (&snapshot->capture->asking);
+    const bool has_state = exchange (snapshot, (pxi_scan_request){.trial = trial},
+                                     &(pxi_snapshot_question){.kind = PXI_ASK_TRIAL}, &reply) &&
+                           pxi_file_read (snapshot->socket, &state, sizeof state) == sizeof state;
+    pthread_mutex_unlock (&snapshot->capture->asking);
+    return has_state ? state : PXI_TRIAL_FAILED;
 }
 
 /* ---- free memory ------------------------------------------------------------------------------ */
@@ -268,6 +280,7 @@ typedef struct cloning {
     pxi_capture *capture;
     pxi_snapshot *snapshot;
     const pxi_loop *loop;
+    const pxi_traps *traps;
     pxi_origin origin;
     pxi_scan scan;
     const char *obstacle;
@@ -282,7 +295,8 @@ static void *clone_process (void *argument)
     pxi_withhold_find (&withheld);
     of->scan.withheld = &withheld;
     of->obstacle = pxi_snapshot_plan_init (&of->capture->plan, of->loop);
-    of->origin.thread_id = syscall (SYS_gettid);
+    of->capture->plan.traps = of->traps->all;
+    of->capture->plan.n_traps = of->traps->n;
     of->capture->plan.origin = of->origin;
     const uint64_t began_ns = pxi_clock_thread_ns ();
     const long child = of->obstacle ? -1 : syscall (SYS_clone, 0L, NULL, NULL, NULL, 0L);
@@ -341,11 +355,13 @@ static bool list_live (pxi_capture *capture, uint64_t live[PXI_SNAPSHOTS_MAX])
     return n < PXI_SNAPSHOTS_MAX;
 }
 
-static pxi_snapshot *take (pxi_capture *capture, const pxi_loop *loop, char *why)
+static pxi_snapshot *take (pxi_capture *capture, const pxi_loop *loop, const pxi_traps *traps,
+                           char *why)
 {
     cloning of = {
         .capture = capture,
         .loop = loop,
+        .traps = traps,
         .scan = {.parent = getpid (), .plan = &capture->plan, .held = &capture->shared->held}};
     why[0] = '\0';
     if (!list_live (capture, of.scan.live) || !has_room_for (capture, loop, why))
@@ -374,10 +390,11 @@ static pxi_snapshot *take (pxi_capture *capture, const pxi_loop *loop, char *why
     return of.snapshot;
 }
 
-pxi_snapshot *pxi_capture_take (pxi_capture *capture, const pxi_loop *loop, char *why)
+pxi_snapshot *pxi_capture_take (pxi_capture *capture, const pxi_loop *loop, const pxi_traps *traps,
+                                char *why)
 {
     pthread_mutex_lock (&capture->taking);
-    pxi_snapshot *snapshot = take (capture, loop, why);
+    pxi_snapshot *snapshot = take (capture, loop, traps, why);
     pthread_mutex_unlock (&capture->taking);
     return snapshot;
 }

@@ -7,8 +7,10 @@
 #include <sys/types.h>
 
 #include "base/bytes.h"
+#include "snapshot/code/traps.h"
 #include "snapshot/loop.h"
 #include "snapshot/spread.h"
+#include "snapshot/trial.h"
 
 typedef struct pxi_capture pxi_capture;
 
@@ -47,7 +49,8 @@ void pxi_capture_free (pxi_capture **capture);
 
 /* Take a snapshot for a loop. NULL: `why`, of PX_WHY_SIZE bytes, says why there is none, or is empty if there are too
  * many at the moment. */
-pxi_snapshot *pxi_capture_take (pxi_capture *capture, const pxi_loop *loop, char *why);
+pxi_snapshot *pxi_capture_take (pxi_capture *capture, const pxi_loop *loop, const pxi_traps *traps,
+                                char *why);
 /* End the snapshot. NULL is fine. */
 void pxi_snapshot_drop (pxi_snapshot *snapshot);
 
@@ -65,5 +68,7 @@ pxi_bytes *pxi_snapshot_ask (pxi_snapshot *snapshot, const pxi_snapshot_question
                              uint64_t *cpu_ns);
 /* Return whether the mapped files that workers have read are unchanged. If not, set an address in one of them. */
 bool pxi_snapshot_check_files (pxi_snapshot *snapshot, uint64_t *address);
+/* Run a trial in the snapshot. Workers get no pages meanwhile. */
+pxi_trial_state pxi_snapshot_try (pxi_snapshot *snapshot, pxi_trial trial);
 
 #endif

@@ -18,6 +18,7 @@
 #include "module/elf_file.h"
 #include "module/scratch.h"
 #include "module/symbols.h"
+#include "snapshot/code/traps.h"
 #include "snapshot/loop.h"
 #include "snapshot/notes.h"
 
@@ -389,6 +390,24 @@ static bool print_file (pxi_printer *to, const pxi_stop *stop)
     return path[0] != '\0';
 }
 
+static const char *print_thread_use (pxi_printer *to, const pxi_stop *stop)
+{
+    if (stop->number == PXI_TRAP_NUMBER) {
+        pxi_print (to, "calls omp_get_thread_num, whose numbers do not extend to other hosts");
+        return "Choose buffers by px_loop_slot (), and seeds by the item's index";
+    }
+    if (stop->path[0])
+        pxi_print (to, "shares the thread-local variable '%.*s' with ", PXI_TRAP_NAME_SIZE,
+                   stop->path);
+    else
+        pxi_print (to, "shares a thread-local variable with ");
+    print_frame (to, stop->address);
+    pxi_print (to, " outside the loop");
+    return "Use a reduction or an output for results, and the context for settings. Give a buffer "
+           "or generator of the "
+           "items a variable of its own";
+}
+
 /* Print what the item did, and return advice. */
 static const char *print_deed (pxi_printer *to, const pxi_stop *stop, const px_loop *loop)
 {
@@ -438,6 +457,19 @@ static const char *print_deed (pxi_printer *to, const pxi_stop *stop, const px_l
                    ", which has changed during the loop",
                    stop->address);
         return "Change the file only between loops";
+    case PXI_STOP_THREAD:
+        return print_thread_use (to, stop);
+    case PXI_STOP_LOCKED:
+        pxi_print (to, "takes a lock, and reads ");
+        print_memory (to, stop->address, loop);
+        return "Items on different hosts cannot see each other's outputs, so read them in a later "
+               "loop";
+    case PXI_STOP_FLAG:
+        pxi_print (
+            to, "waits for a flag or other memory that has changed on this host during the loop");
+        return "Other hosts cannot see such changes, so its work there is lost. Let the items test "
+               "a clock, or divide "
+               "the work into several loops and test the flag between them";
     case PXI_STOP_ALLOCATION:
         pxi_print (to, stop->number ? "needs the program's own heap"
                                     : "requests memory with an invalid size or alignment");

@@ -44,6 +44,7 @@ typedef enum pxi_question_kind {
     PXI_ASK_RUNNING, /* only reports that they no longer do */
     PXI_ASK_MORE,    /* only reports that the worker wants to read ahead after the loop */
     PXI_ASK_FILES,   /* by the submitter, for the address of a mapped file that has changed, or 0 */
+    PXI_ASK_TRIAL,   /* by the submitter, for the pxi_trial_state of the request's trial */
 } pxi_question_kind;
 
 typedef struct pxi_share {
@@ -282,6 +283,9 @@ typedef enum pxi_stop_kind {
     PXI_STOP_ALLOCATION, /* the function at `address` has invalid arguments, or is refused if `number` is 1 */
     PXI_STOP_BUSY, /* items of another loop may be writing `address`; only the submitter finds it */
     PXI_STOP_FILE, /* mapped at `address` has changed; only the submitter finds it */
+    PXI_STOP_THREAD, /* the trap of kind `number`, with its name in `path` and its user at `address` */
+    PXI_STOP_LOCKED,  /* read of another item's output at `address`, under a lock */
+    PXI_STOP_FLAG,    /* it waits for a change since the snapshot; only the submitter finds it */
     PXI_STOP_FAILURE, /* of an inner branch, for the reason in `path` */
 } pxi_stop_kind;
 

@@ -147,7 +147,7 @@ bool pxi_judge_keeps_local (const pxi_call *call)
 }
 
 /* A wait for a worker that has not even started would use up the credit, and show nothing. */
-void pxi_judge_await (pxi_call *call, uint64_t epoch)
+void pxi_judge_await (pxi_call *call, uint64_t epoch, uint64_t deadline_ns)
 {
     pxi_call *outermost = call->outermost;
     const bool counts =
@@ -155,7 +155,7 @@ void pxi_judge_await (pxi_call *call, uint64_t epoch)
     if (counts && !pxi_is_fixed (PXI_FIXED_SPECULATION) && pxi_round_recall (call->round))
         return;
     outermost->judge.n_awaiting += counts;
-    pxi_call_wait (call, epoch, PX_FOREVER);
+    pxi_call_wait (call, epoch, deadline_ns);
     outermost->judge.n_awaiting -= counts;
 }
 

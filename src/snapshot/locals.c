@@ -27,6 +27,12 @@ static char *address_of (const piece *of)
     return __tls_get_addr (&of->module);
 }
 
+uintptr_t pxi_locals_address (unsigned long module, unsigned long offset)
+{
+    return module && __tls_get_addr ? (uintptr_t)address_of (&(piece){module, .offset = offset})
+                                    : 0;
+}
+
 /* ---- pieces ----------------------------------------------------------------------------------- */
 
 typedef struct search {
@@ -45,10 +51,15 @@ static pxi_extent first_own (pxi_extent bytes)
                               pxi_item_stack_variable ()};
     pxi_extent first = {bytes.end, bytes.end};
     for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
-        if (all[i].begin >= bytes.begin && all[i].begin < first.begin)
+        if (all[i].end > bytes.begin && all[i].begin < first.begin)
             first = all[i];
     }
     return first;
+}
+
+bool pxi_locals_are_own (uintptr_t address)
+{
+    return first_own ((pxi_extent){address, address + 1}).begin <= address;
 }
 
 static void add_module (pxi_local_pieces *to, piece whole)

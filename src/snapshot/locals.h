@@ -23,6 +23,11 @@ typedef struct pxi_local_pieces {
 /* Their values in one thread. */
 typedef struct pxi_locals pxi_locals;
 
+/* Return the address of a byte of a file's storage in the calling thread. */
+uintptr_t pxi_locals_address (unsigned long module, unsigned long offset);
+/* Return whether an address of the calling thread is in a variable of this library. */
+bool pxi_locals_are_own (uintptr_t address);
+
 /* The result is valid only while the loop runs, since another library may later be loaded at the same address. */
 void pxi_locals_find (pxi_local_pieces *pieces, const pxi_loop *loop);
 /* Return a copy of the calling thread's values, which the caller frees. NULL = out of memory. */

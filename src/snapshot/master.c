@@ -224,9 +224,13 @@ static pxi_round_end open_round (pxi_master *master, pxi_round *round)
     pthread_mutex_unlock (&master->lock);
     if ((round->overlap = pxi_overlap_of (&loop->def)) == PXI_OVERLAP_OBJECTS)
         return fail (round, pxi_overlap_explain_objects (&loop->def));
+    const pxi_traps *traps =
+        pxi_traps_find (&round->call->loops->traps, round->call->outermost->loop->def.code);
+    if (!traps)
+        return fail (round, px_err_text (PX_ENOMEM));
     if (!pxi_slot_reserve (loop))
         return PXI_ROUND_DECLINED;
-    round->snapshot = pxi_capture_take (master->capture, loop, round->why);
+    round->snapshot = pxi_capture_take (master->capture, loop, traps, round->why);
     pxi_slot_release (loop);
     if (!round->snapshot)
         return round->why[0] ? PXI_ROUND_FAILED : PXI_ROUND_DECLINED;

@@ -1,5 +1,6 @@
 snapshot_src = files('balance.c', 'call.c', 'homes.c', 'item_stack.c', 'judge.c', 'leave.c', 'locals.c', 'loop.c',
   'nest.c', 'overlap.c', 'payoff.c', 'review.c', 'run.c', 'site.c', 'slot.c', 'team.c', 'ticker.c')
+snapshot_src += files('openmp.c', 'code/functions.c', 'code/order.c', 'code/storage.c', 'code/traps.c')
 if host_machine.cpu_family() == 'x86_64' and cc.sizeof('void *') == 8
   snapshot_worker_src = files('notes.c', 'worker/ahead.c', 'worker/branch.c', 'worker/cache.c', 'worker/delta.c', 'worker/fetch.c',
     'worker/copy.c', 'worker/launch.c', 'worker/suitable.c', 'worker/supply.c', 'worker/talk.c', 'worker/worker.c',
@@ -17,6 +18,7 @@ if host_machine.cpu_family() == 'x86_64' and cc.sizeof('void *') == 8
   snapshot_src += files('spread.c', 'system_files.c', 'yield.c')
   snapshot_src += files('result.c', 'sandbox/objects.c', 'sandbox/outputs.c')
   snapshot_src += files('origin.c', 'sandbox/emulate.c', 'sandbox/watch.c')
+  snapshot_src += files('flags.c', 'trial.c', 'sandbox/traps.c')
   snapshot_src += files('answers.c', 'apply.c', 'arbiter.c', 'chunks.c', 'job.c', 'mappings.c', 'worker/reaper.c')
   snapshot_src += files('sandbox/branch.c', 'sandbox/inner.c', 'sandbox/pager.c', 'sandbox/tally.c')
   snapshot_src += custom_target('loop-module', input: snapshot_module, output: 'loop_module.c',

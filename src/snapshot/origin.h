@@ -20,10 +20,9 @@ typedef struct pxi_origin {
     struct timezone zone;
     uint64_t signal_mask, gs_base;
     unsigned cpu, node;
-    long thread_id; /* of the thread whose thread-local storage the sandbox uses */
 } pxi_origin;
 
-/* Fill all fields but thread_id, in the thread that has called the loop. */
+/* Fill the fields, in the thread that has called the loop. */
 void pxi_origin_read (pxi_origin *origin);
 
 #endif

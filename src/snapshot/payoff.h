@@ -92,6 +92,7 @@ typedef enum pxi_stay_cause {
     PXI_STAY_FETCHING, /* workers were still waiting for pages at its end */
     PXI_STAY_INNER,    /* it has few units, and most of its inner loops have stayed */
     PXI_STAY_SERIAL,   /* its inner loops were not allowed to run in parallel */
+    PXI_STAY_OPENMP,   /* its items need OpenMP's threads, and there are fewer than slots */
     PXI_STAY_LOCALS,   /* other threads could not have its caller's thread-local variables */
 } pxi_stay_cause;
 

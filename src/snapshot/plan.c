@@ -14,6 +14,7 @@
 
 #include "module/scratch.h"
 #include "snapshot/format.h"
+#include "snapshot/sandbox/sandbox.h"
 
 typedef struct planning {
     pxi_snapshot_plan *plan;
@@ -164,6 +165,7 @@ const char *pxi_snapshot_plan_init (pxi_snapshot_plan *plan, const pxi_loop *loo
         dlsym (libc, "malloc_usable_size") == dlsym (RTLD_DEFAULT, "malloc_usable_size");
     void *unwinder = dlsym (libc, "backtrace");
     memcpy (&plan->backtrace, &unwinder, sizeof plan->backtrace);
+    patch (plan, libc, "pthread_self", (void (*) (void))pxi_sandbox_thread, 0);
     dlclose (libc);
     pxi_allocators_update (&plan->allocators);
     patch_vdso (plan);

@@ -3,6 +3,7 @@
 #define PXI_SNAPSHOT_PLAN_H
 
 #include "snapshot/allocators.h"
+#include "snapshot/code/traps.h"
 #include "snapshot/dispatch.h"
 #include "snapshot/loop.h"
 #include "snapshot/origin.h"
@@ -19,8 +20,10 @@ typedef struct pxi_snapshot_plan {
     pxi_patch patches[PXI_PATCHES_MAX];
     size_t n_patches;
     pxi_dispatch dispatch;
-    pxi_allocators allocators;               /* kept from one snapshot to the next */
-    pxi_origin origin;                       /* set by capture.c */
+    pxi_allocators allocators; /* kept from one snapshot to the next */
+    pxi_origin origin;         /* set by capture.c, as are the traps */
+    const pxi_trap *traps;
+    size_t n_traps;
     int (*backtrace) (void **frames, int n); /* glibc's; that of libunwind makes system calls */
 } pxi_snapshot_plan;
 

@@ -154,8 +154,27 @@ static void review_locals (const pxi_call *of)
             of->site->point, of->locals_obstacle);
 }
 
+static void review_threads (const pxi_call *of)
+{
+    of->site->confined_ns += pxi_clock_ns () - of->first_ns;
+    if (of->site->confined_ns < PXI_REPORTED_NS || !is_first (of, PXI_STAY_OPENMP))
+        return;
+    pxi_call_warn (of,
+                   "the loop '%s' used only %" PRIu32 " of %" PRIu32
+                   " local slots, because its items may use OpenMP's thread numbers or "
+                   "threadprivate variables, and "
+                   "so need its threads. %s",
+                   of->site->point, of->hosts.slots, of->hosts.slots + of->n_unused_slots,
+                   of->site->threads == PXI_THREADS_CALLER
+                       ? "Remove directives such as 'omp for' from the functions that they call"
+                       : "Raise OMP_NUM_THREADS, and call the loop outside of regions, tasks and "
+                         "children of fork ()");
+}
+
 void pxi_call_review (pxi_call *call)
 {
+    if (call->n_unused_slots && call->first_ns)
+        review_threads (call);
     if (call->locals_obstacle && call->first_ns)
         review_locals (call);
     if ((!call->n_rounds && (double)call->elapsed_ns < PXI_PAYOFF_MIN_NS) ||

@@ -292,6 +292,14 @@ bool pxi_round_is_over (pxi_round *round)
     return is_over;
 }
 
+uint64_t pxi_round_away_ns (pxi_round *round, size_t *index)
+{
+    lock (round);
+    const uint64_t away_ns = pxi_arbiter_away_ns (&round->arbiter, index);
+    unlock (round);
+    return away_ns;
+}
+
 static bool has_stalled_reader (const pxi_round *round)
 {
     bool has_one = false;
@@ -306,7 +314,8 @@ pxi_prospect pxi_round_prospect (pxi_round *round, uint64_t passed_ns)
     pxi_balance_watch (&round->traffic, (double)passed_ns, has_stalled_reader (round),
                        round->snapshot->sent_bytes / pxi_max (round->snapshot->n_readers, 1));
     const pxi_prospect prospect = {.age_ns = (double)(pxi_clock_ns () - round->began_ns),
-                                   .away_ns = (double)pxi_arbiter_away_ns (&round->arbiter),
+                                   .away_ns =
+                                       (double)pxi_arbiter_away_ns (&round->arbiter, &(size_t){0}),
                                    .traffic = round->traffic,
                                    .n_chunks = round->chunks.n,
                                    .n_open = pxi_arbiter_n_open (&round->arbiter)};
@@ -330,6 +339,7 @@ static void explain_end (pxi_round *round)
 void pxi_round_finish (pxi_round *round)
 {
     pxi_loop *loop = round->call->loop;
+    pxi_round_end_watch (round);
     observe (round, 0);
     pxi_arbiter_settle (&round->arbiter);
     pxi_round_work (round);

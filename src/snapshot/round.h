@@ -9,6 +9,15 @@
 #include "snapshot/yield.h"
 #include "snapshot/arbiter.h"
 
+/* The state of flags.c. */
+typedef struct pxi_flag_watch {
+    uint64_t due_ns, n_trials;
+    /* The current trial. */
+    pid_t child; /* 0 = there is none */
+    size_t index;
+    uint64_t began_ns;
+} pxi_flag_watch;
+
 typedef struct pxi_round {
     /* Set by the call. */
     pxi_call *call;
@@ -20,6 +29,7 @@ typedef struct pxi_round {
     bool has_stragglers; /* items were running at the snapshot */
     uint64_t began_ns;
     pxi_homes homes;
+    pxi_flag_watch watch;
     /* Set by the master. */
     pxi_master *master;
     pxi_list in_master;
@@ -63,6 +73,8 @@ void pxi_round_work (pxi_round *round);
 bool pxi_round_has_work (pxi_round *round);
 /* Return whether the branch can be closed. */
 bool pxi_round_is_over (pxi_round *round);
+/* As pxi_arbiter_away_ns (). */
+uint64_t pxi_round_away_ns (pxi_round *round, size_t *index);
 /* Return the state of the round, `passed_ns` after the last survey of its nest. */
 pxi_prospect pxi_round_prospect (pxi_round *round, uint64_t passed_ns);
 /* If the round's workers are still fetching the program's runtime, let the local threads take their chunks. Return
@@ -74,6 +86,11 @@ void pxi_round_stop (pxi_round *round, pxi_round_end end, const char *peer, pxi_
  * long the task should wait before it calls again; 0 = the chunk has run. */
 uint64_t pxi_round_repeat (pxi_round *round, size_t index, const pxi_remotes *others);
 void pxi_round_finish (pxi_round *round);
+
+/* ---- flags.c ---- */
+/* Before the loop's caller waits: stop the round if a remote chunk misses a change. Return when to call again. */
+uint64_t pxi_round_watch_flags (pxi_round *round);
+void pxi_round_end_watch (pxi_round *round);
 
 /* ---- apply.c ---- */
 /* Without the lock: perform a step that checks, writes or applies a result. Set *why unless it succeeds. */

@@ -24,6 +24,7 @@ pxi_loops *pxi_loops_new (void)
     pxi_ticker_init (&loops->ticker);
     pxi_sites_init (&loops->sites);
     pthread_mutex_init (&loops->starting, NULL);
+    pthread_mutex_init (&loops->traps.lock, NULL);
     return loops;
 }
 
@@ -59,6 +60,46 @@ static uint64_t n_started (const pxi_loop *loop)
     return pxi_loop_items (loop, 0, pxi_min (loop->limit, loop->n_units - 1) + 1);
 }
 
+/* Find out, once for each loop in the code, whether its items need the threads of OpenMP. */
+static void examine_threads (const pxi_call *call)
+{
+    pxi_site *site = call->site;
+    pxi_openmp runtime;
+    const bool has_runtime = pxi_openmp_find (&runtime, call->loop->def.code);
+    const pxi_traps *traps =
+        has_runtime ? pxi_traps_find (&call->loops->traps, call->loop->def.code) : NULL;
+    pthread_mutex_lock (&call->loops->sites.lock);
+    if (site->threads == PXI_THREADS_UNKNOWN) {
+        site->openmp = runtime;
+        site->threads = !has_runtime || (traps && !traps->needs_openmp) ? PXI_THREADS_ANY
+                        : traps && !traps->shares_work                  ? PXI_THREADS_OPENMP
+                                                                        : PXI_THREADS_CALLER;
+    }
+    pthread_mutex_unlock (&call->loops->sites.lock);
+}
+
+/* Programs size their buffers by OpenMP's number of threads, so such a loop gets no more. A task cannot open a
+ * region on its fiber. */
+static void choose_threads (pxi_call *call, pxi_crew *crew)
+{
+    const pxi_site *site = call->site;
+    if (call->hosts.slots > 1 && site->threads == PXI_THREADS_UNKNOWN)
+        examine_threads (call);
+    if (call->hosts.slots == 1 || site->threads == PXI_THREADS_ANY)
+        return;
+    const uint32_t n_threads = site->threads == PXI_THREADS_OPENMP && !call->hosts.task.pool
+                                   ? pxi_openmp_threads (&site->openmp)
+                                   : 1;
+    call->n_unused_slots = (uint32_t)pxi_above (call->hosts.slots, n_threads);
+    call->hosts.slots -= call->n_unused_slots;
+    call->crew = call->hosts.slots > 1 ? crew : NULL;
+}
+
+static void run_in_region (void *call)
+{
+    pxi_call_run (call);
+}
+
 static __attribute__ ((noinline)) void run_call (pxi_call *call, bool inherits)
 {
     pxi_loop *loop = call->loop;
@@ -76,7 +117,11 @@ static __attribute__ ((noinline)) void run_call (pxi_call *call, bool inherits)
     pxi_loop_divide (loop, call->slots);
     call->slots = loop->is_ordered ? 1 : call->slots;
     pxi_level_count (site->level, NULL, 1, 0);
-    pxi_call_run (call);
+    if (call->crew)
+        pxi_openmp_run (&site->openmp, call->loops->team, call->crew, call->slots, run_in_region,
+                        call);
+    else
+        pxi_call_run (call);
     free (loop->locals);
     pxi_site_measure (site, loop, call->unit_ns);
     pxi_level_count (site->level, NULL, 0, pxi_above (n_started (loop), call->n_counted));
@@ -89,6 +134,7 @@ px_err pxi_loops_run (pxi_loops *loops, const pxi_loop_hosts *hosts, const px_lo
     struct {
         pxi_loop loop;
         pxi_call call;
+        pxi_crew crew;
     } *of = malloc (sizeof *of);
     if (!of)
         return PX_ENOMEM;
@@ -101,6 +147,8 @@ px_err pxi_loops_run (pxi_loops *loops, const pxi_loop_hosts *hosts, const px_lo
     pxi_loop_nest (&of->loop, NULL);
     if (has_begun && (call->site = pxi_sites_find (&loops->sites, &of->loop))) {
         call->unit_ns = pxi_site_unit_ns (call->site, &of->loop);
+        of->crew = (pxi_crew){0};
+        choose_threads (call, &of->crew);
         pxi_sampler_note_loop (hosts->agent, call->hosts.slots);
         run_call (call, px_call_stack_inline () != NULL);
         pxi_sampler_note_loop (hosts->agent, 0);

@@ -290,6 +290,10 @@ static __attribute__ ((noinline)) void serve (const pxi_scan *scan)
             check_files (self);
             reply (self, (struct iovec[]){{&self->changed_file, sizeof self->changed_file}, {0}},
                    false);
+        } else if (question.kind == PXI_ASK_TRIAL) {
+            pxi_trial_state state =
+                pxi_trial_poll (pxi_trial_start (scan->plan->loop, request.trial), true);
+            reply (self, (struct iovec[]){{&state, sizeof state}, {0}}, false);
         } else {
             send_pages (self, question.n_pages, request.answer);
         }

@@ -6,6 +6,7 @@
 
 #include "snapshot/page_pack.h"
 #include "snapshot/plan.h"
+#include "snapshot/trial.h"
 #include "snapshot/withhold.h"
 
 /* The states of the pages, and the sent ones. */
@@ -14,6 +15,7 @@ enum { PXI_PAGES_ANSWER_MAX = PXI_QUESTION_PAGES + PXI_ANSWER_PAGES * PXI_PACKED
 /* A question with its pages follows it. */
 typedef struct pxi_scan_request {
     uint8_t *answer; /* shared memory for the answer about pages; NULL = it follows the reply */
+    pxi_trial trial; /* of PXI_ASK_TRIAL */
 } pxi_scan_request;
 
 typedef struct pxi_scan {

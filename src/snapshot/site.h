@@ -8,6 +8,7 @@
 #include "snapshot/balance.h"
 #include "snapshot/homes.h"
 #include "snapshot/loop.h"
+#include "snapshot/openmp.h"
 #include "snapshot/payoff.h"
 #include "snapshot/yield.h"
 
@@ -22,7 +23,7 @@ typedef struct pxi_site {
     _Atomic double item_ns;       /* slot time of an item in a recent call; 0 = unknown */
     _Atomic uint64_t sizes;       /* for pxi_payoff_is_new_size () */
     _Atomic uint64_t inner_ns;    /* of its serial inner loops, while slots were idle */
-    _Atomic uint64_t confined_ns; /* in one thread, for its thread-local variables */
+    _Atomic uint64_t confined_ns; /* in fewer threads, for their variables */
     _Atomic uint64_t locals_ns;   /* to copy and search them */
     atomic_bool fills_locals;     /* its items have stored a pointer in a copy of them */
     _Atomic uint64_t remote_ns;   /* work of other hosts in its last branch */
@@ -32,6 +33,14 @@ typedef struct pxi_site {
     atomic_bool has_inner_loops;  /* it is an outermost loop, and its items have called loops */
     _Atomic uint64_t nested_ns, nested_bytes; /* work and outputs of all their calls */
     atomic_bool has_lost;                     /* time to other hosts, and a warning has said so */
+    /* Which local threads its items may use, if it is an outermost loop. */
+    _Atomic enum {
+        PXI_THREADS_UNKNOWN,
+        PXI_THREADS_ANY,
+        PXI_THREADS_OPENMP,
+        PXI_THREADS_CALLER
+    } threads;
+    pxi_openmp openmp; /* constant once `threads` is known */
     /* Under the lock of the sites. */
     int pause;            /* calls that stay local after the next stop */
     double alone_item_ns; /* item_ns of the last long call that stayed local */

@@ -19,6 +19,7 @@
 struct pxi_team_offer {
     _Alignas(64) _Atomic uint32_t state;
     uint32_t size;
+    const pxi_crew *crew;
     pxi_team_fn *function;
     void *context;
     pxi_team_offer *_Atomic next;
@@ -96,7 +97,7 @@ static void wake (pxi_team *team)
     pthread_cond_broadcast (&team->changed);
 }
 
-static void help (pxi_team *team, uint32_t member, const void *waiter)
+static void help (pxi_team *team, const pxi_crew *crew, uint32_t member, const void *waiter)
 {
     for (pxi_team_offer *offer = team->offers; offer; offer = offer->next) {
         uint32_t state = offer->state;
@@ -105,11 +106,19 @@ static void help (pxi_team *team, uint32_t member, const void *waiter)
         if (!(state & OPEN))
             continue;
         pxi_tsan_acquire (&offer->function);
-        if (member < offer->size)
+        if (member < offer->size && (waiter || crew == offer->crew))
             offer->function (offer->context, member, waiter);
         pxi_tsan_release (&offer->context);
         if (--offer->state == USED)
             wake (team);
+    }
+}
+
+void pxi_team_serve (pxi_team *team, const pxi_crew *crew, uint32_t member)
+{
+    for (uint64_t epoch; epoch = team->epoch, !crew || !crew->is_dismissed;) {
+        help (team, crew, member, NULL);
+        await_change (team, epoch, NULL, PX_FOREVER);
     }
 }
 
@@ -118,11 +127,7 @@ static void *serve (void *argument)
     pxi_team *team = argument;
     const uint32_t member = ++team->n_numbered;
     pxi_affinity_widen ();
-    for (;;) {
-        const uint64_t epoch = team->epoch;
-        help (team, member, NULL);
-        await_change (team, epoch, NULL, PX_FOREVER);
-    }
+    pxi_team_serve (team, NULL, member);
     return NULL;
 }
 
@@ -160,15 +165,16 @@ static void announce (pxi_team *team, bool spins)
     wake (team);
 }
 
-pxi_team_offer *pxi_team_open_quietly (pxi_team *team, uint32_t size, pxi_team_fn *function,
-                                       void *context)
+pxi_team_offer *pxi_team_open_quietly (pxi_team *team, const pxi_crew *crew, uint32_t size,
+                                       pxi_team_fn *function, void *context)
 {
-    if (team->n_started + 1 < size)
+    if (!crew && team->n_started + 1 < size)
         start_threads (team, size);
     pxi_team_offer *offer = take_offer (team);
     if (!offer)
         return NULL;
     offer->size = size;
+    offer->crew = crew;
     offer->function = function;
     offer->context = context;
     pxi_tsan_release (&offer->function);
@@ -176,11 +182,18 @@ pxi_team_offer *pxi_team_open_quietly (pxi_team *team, uint32_t size, pxi_team_f
     return offer;
 }
 
-pxi_team_offer *pxi_team_open (pxi_team *team, uint32_t size, pxi_team_fn *function, void *context)
+pxi_team_offer *pxi_team_open (pxi_team *team, const pxi_crew *crew, uint32_t size,
+                               pxi_team_fn *function, void *context)
 {
-    pxi_team_offer *offer = pxi_team_open_quietly (team, size, function, context);
-    announce (team, team->n_started < team->n_processors);
+    pxi_team_offer *offer = pxi_team_open_quietly (team, crew, size, function, context);
+    announce (team, (crew ? size - 1 : team->n_started) < team->n_processors);
     return offer;
+}
+
+void pxi_team_dismiss (pxi_team *team, pxi_crew *crew)
+{
+    crew->is_dismissed = true;
+    announce (team, team->spins);
 }
 
 void pxi_team_close (pxi_team *team, pxi_team_offer *offer, const void *waiter)
@@ -188,7 +201,7 @@ void pxi_team_close (pxi_team *team, pxi_team_offer *offer, const void *waiter)
     for (offer->state -= OPEN; offer->state & MEMBERS;) {
         const uint64_t epoch = team->epoch;
         if (waiter)
-            help (team, 0, waiter);
+            help (team, NULL, 0, waiter);
         await_change (team, epoch, offer, PX_FOREVER);
     }
     pxi_tsan_acquire (&offer->context);
@@ -208,6 +221,6 @@ uint64_t pxi_team_epoch (const pxi_team *team)
 void pxi_team_wait (pxi_team *team, uint64_t epoch, const void *waiter, uint64_t deadline_ns)
 {
     if (waiter)
-        help (team, 0, waiter);
+        help (team, NULL, 0, waiter);
     await_change (team, epoch, NULL, deadline_ns);
 }

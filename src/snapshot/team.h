@@ -14,6 +14,11 @@ typedef struct pxi_team_offer pxi_team_offer;
  * waits for work of its own has 0, and the `waiter` that it has passed. */
 typedef void pxi_team_fn (void *context, uint32_t member, const void *waiter);
 
+/* Threads that belong to somebody else, and serve some offers instead of the team's own. It starts as zeros. */
+typedef struct pxi_crew {
+    _Atomic bool is_dismissed;
+} pxi_crew;
+
 /* Return a team without threads, which lasts as long as the process. Its threads get a guard of this size below
  * their stacks; 0 = the usual one. NULL = out of memory. */
 pxi_team *pxi_team_new (size_t guard_bytes);
@@ -21,13 +26,18 @@ pxi_team *pxi_team_new (size_t guard_bytes);
 uint32_t pxi_team_processors (const pxi_team *team);
 
 /* Have the members below `size` call `function` when they are idle, at least once after each pxi_team_wake ().
- * NULL = out of memory. */
-pxi_team_offer *pxi_team_open (pxi_team *team, uint32_t size, pxi_team_fn *function, void *context);
+ * `crew` may be NULL. NULL = out of memory. */
+pxi_team_offer *pxi_team_open (pxi_team *team, const pxi_crew *crew, uint32_t size,
+                               pxi_team_fn *function, void *context);
 /* The same, but no thread looks at the offer before the next announcement. */
-pxi_team_offer *pxi_team_open_quietly (pxi_team *team, uint32_t size, pxi_team_fn *function,
-                                       void *context);
+pxi_team_offer *pxi_team_open_quietly (pxi_team *team, const pxi_crew *crew, uint32_t size,
+                                       pxi_team_fn *function, void *context);
 /* Admit no more threads, and wait for those that take part. Help with other offers, unless `waiter` is NULL. */
 void pxi_team_close (pxi_team *team, pxi_team_offer *offer, const void *waiter);
+
+/* Be a member of a crew, from 1 on, until it is dismissed. */
+void pxi_team_serve (pxi_team *team, const pxi_crew *crew, uint32_t member);
+void pxi_team_dismiss (pxi_team *team, pxi_crew *crew);
 
 /* Announce new work, or another change that a thread may wait for. */
 void pxi_team_wake (pxi_team *team);

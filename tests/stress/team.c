@@ -56,7 +56,7 @@ int main (void)
             return 1;
         /* The first calls have few enough threads to spin. */
         pxi_team_offer *offer = pxi_team_open (
-            team, input < CALLS / 2 ? 2 : 1 + (uint32_t)input % MEMBERS_MAX, work, &loop);
+            team, NULL, input < CALLS / 2 ? 2 : 1 + (uint32_t)input % MEMBERS_MAX, work, &loop);
         work (&loop, 0, NULL);
         pxi_team_close (team, offer, NULL);
         n_wrong += pxi_loop_end (&loop, &total) != PX_OK || !total ||

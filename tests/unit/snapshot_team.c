@@ -32,7 +32,7 @@ Test (team, each_member_takes_part_and_is_waited_for_as_the_size_changes)
     for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
         meeting of = {.caller = pthread_self ()};
         pthread_barrier_init (&of.all_are_here, NULL, sizes[i]);
-        pxi_team_offer *offer = pxi_team_open (team, sizes[i], meet, &of);
+        pxi_team_offer *offer = pxi_team_open (team, NULL, sizes[i], meet, &of);
         meet (&of, 0, NULL);
         pxi_team_close (team, offer, NULL);
         for (uint32_t member = 0; member < MEMBERS_MAX; member++)

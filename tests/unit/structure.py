@@ -64,6 +64,7 @@ HOST_ALLOWED = {
     ('exec', 'purity_answers.c.o'): {'getenv'}, ('exec', 'purity_calls.c.o'): {'setlocale'},  # as below
     ('exec', 'purity_changes.c.o'): {'getenv'}, ('exec', 'purity_record.c.o'): {'getenv', 'setlocale'},  # as below
     ('exec', 'purity_settings.c.o'): {'getenv', 'setenv', 'unsetenv', 'setlocale'},  # those that tasks use
+    ('snapshot', 'trial.c.o'): {'_exit', 'sigaction'},  # the child that tries a chunk
     ('snapshot', 'scan.c.o'): {'_exit', 'sigaction'},  # the child that holds a snapshot
     ('base', 'delay.c.o'): {'secure_getenv', 'nanosleep'},  # only in test builds
 }
@@ -79,6 +80,7 @@ GLOBALS_ALLOWED = {
     ('exec', 'purity_files.c.o'),  # where an executor has the files of --px-with
     ('exec', 'purity_settings.c.o'),  # which jobs rely on the locale and the time zone of the process
     ('snapshot', 'nest.c.o'),  # whether the program has opted in to nested loops
+    ('snapshot', 'openmp.c.o'),  # the process that has OpenMP's threads
     ('snapshot', 'overlap.c.o'),  # the loops of other threads, whose outputs may overlap
     ('base', 'secrets.c.o'),  # what no snapshot of the process may contain
     ('api', 'start.c.o'),  # the default peer
@@ -431,6 +433,7 @@ WALL_CLOCK_ALLOWED = {'src/store/rendezvous.c',  # the age of files that other h
                       'src/exec/purity/hooked.h', 'src/exec/purity/settings.c',  # the time zone of tasks
                       'src/base/clock.c', 'src/base/clock.h', 'src/agent/open.c',
                       'src/agent/description.c', 'src/wire/description.c',  # dates that monitors show
+                      'src/snapshot/trial.c',  # the system calls that items may make
                       'src/api/tuning/self.c',  # the date of a profile
                       'src/snapshot/origin.c', 'src/snapshot/sandbox/emulate.c',  # the date that items of loops read
                       'src/agent/failover/starts.c', 'src/agent/failover/periodic.c',

@@ -38,6 +38,37 @@ bool pxi_code_references (const pxi_code *code, pxi_reference_fn *take, void *co
 /* Return the word through which the linker's stub at this address jumps; 0 = it is no stub. 16 bytes are readable. */
 uintptr_t pxi_code_stub (const uint8_t *stub);
 
+typedef enum pxi_flow {
+    PXI_FLOW_NEXT,
+    PXI_FLOW_CALL,
+    PXI_FLOW_JUMP,
+    PXI_FLOW_BRANCH, /* jumps, or continues */
+    PXI_FLOW_RETURN,
+} pxi_flow;
+
+enum { PXI_REGISTERS = 16, PXI_REGISTER_STACK = 4, PXI_REGISTER_FRAME = 5, PXI_REGISTER_NONE = -1 };
+
+typedef struct pxi_instruction {
+    uintptr_t at, next;
+    pxi_flow flow;
+    uintptr_t target; /* of a call, jump or branch; 0 = it is computed */
+    /* The memory operand. */
+    uint8_t access, size; /* as in pxi_reference; no access = there is none */
+    uintptr_t address;    /* if the operand is relative to the instruction; else 0 */
+    int64_t displacement;
+    int base; /* a register */
+    bool is_indexed, is_in_thread;
+    bool is_relocatable; /* the displacement has four bytes, as each one that a linker fills in */
+    bool is_exchange;    /* atomic, as for a spin lock */
+    /* If it moves or adds a number or the operand to a register. */
+    enum { PXI_OTHER_OPERATION, PXI_MOVE, PXI_ADD } operation;
+    int result;     /* that register */
+    int64_t number; /* if it has at least four bytes; else 0 */
+} pxi_instruction;
+
+/* Decode the instruction at an address below `end`. False: it is not known, as on all CPUs but x86-64. */
+bool pxi_code_decode (uintptr_t at, uintptr_t end, pxi_instruction *decoded);
+
 /* Compilers for arm64 reach all the variables of a source file from one address. */
 #ifdef __x86_64__
 enum { PXI_CODE_HAS_ANCHORS = false };

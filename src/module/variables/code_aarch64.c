@@ -115,3 +115,8 @@ uintptr_t pxi_code_stub (const uint8_t *stub)
     return page_of ((uintptr_t)stub + 4 * first, words[first]) +
            8 * (uintptr_t)(words[first + 1] >> 10 & 0xfff);
 }
+
+bool pxi_code_decode (uintptr_t at, uintptr_t end, pxi_instruction *decoded)
+{
+    return false;
+}

@@ -10,3 +10,8 @@ uintptr_t pxi_code_stub (const uint8_t *stub)
 {
     return 0;
 }
+
+bool pxi_code_decode (uintptr_t at, uintptr_t end, pxi_instruction *decoded)
+{
+    return false;
+}

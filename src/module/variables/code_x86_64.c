@@ -54,6 +54,11 @@ typedef struct instruction {
     bool is_wide;    /* its integers have 8 bytes */
     bool is_short;   /* or 2 */
     bool is_segment; /* it addresses thread-local storage */
+    bool is_locked, has_operand;
+    uint8_t extension; /* the fourth bits of its register numbers, as in a REX prefix */
+    uint8_t base;      /* three bits of the operand's register, or of its base */
+    bool is_scaled;    /* the operand really has an index */
+    bool is_long;      /* its displacement has four bytes */
     bool is_relative, has_base, has_index, has_displacement;
     int64_t displacement, immediate;
     uint8_t immediate_size;
@@ -62,7 +67,9 @@ typedef struct instruction {
 
 static bool is_among (uint8_t code, const char *codes)
 {
-    return code && strchr (codes, (char)code);
+    while (*codes && (uint8_t)*codes != code)
+        codes++;
+    return *codes != '\0';
 }
 
 static int64_t signed_at (const uint8_t *at, size_t size)
@@ -79,9 +86,11 @@ static const uint8_t *read_prefixes (const uint8_t *at, instruction *one)
 {
     for (const uint8_t *end = at + INSTRUCTION_MAX; at < end; at++) {
         if ((*at & 0xf0) == 0x40)
-            one->is_wide = *at & 8;
+            one->extension = *at;
         else if (!is_among (*at, "\x26\x2e\x36\x3e\x64\x65\x66\x67\xf0\xf2\xf3"))
             break;
+        one->is_wide = one->extension & 8;
+        one->is_locked |= *at == 0xf0;
         one->is_short |= *at == 0x66;
         one->is_segment |= *at == 0x64 || *at == 0x65;
         if (*at == 0xf2 || *at == 0xf3 || (*at == 0x66 && !one->prefix))
@@ -97,6 +106,7 @@ static const uint8_t *read_vector_prefix (const uint8_t *at, instruction *one)
     const uint8_t flags = at[*at == 0xc5 ? 1 : 2];
     one->map = *at == 0xc5 ? 1 : at[1] & (*at == 0xc4 ? 0x1f : 7);
     one->prefix = prefixes[flags & 3];
+    one->extension = *at == 0xc5 ? 0 : ~at[1] >> 5 & 7;
     one->is_wide = *at != 0xc5 && (flags & 0x80);
     one->width = *at == 0x62 ? 64 : flags & 4 ? 32 : 16;
     return at + (*at == 0xc5 ? 2 : *at == 0xc4 ? 3 : 4);
@@ -123,6 +133,8 @@ static const uint8_t *read_operand (const uint8_t *at, instruction *one)
 {
     const uint8_t mode = *at >> 6, base = *at & 7;
     one->field = *at++ >> 3 & 7;
+    one->base = base;
+    one->has_operand = mode != 3;
     if (mode == 3)
         return at;
     one->is_relative = mode == 0 && base == 5;
@@ -130,10 +142,12 @@ static const uint8_t *read_operand (const uint8_t *at, instruction *one)
     if (base == 4) {
         one->has_base = mode != 0 || (*at & 7) != 5;
         one->has_index = true; /* unless it is %rsp, which a prefix may turn into %r12 */
-        at++;
+        one->is_scaled = (*at >> 3 & 7) != 4 || (one->extension & 2);
+        one->base = *at++ & 7;
     }
     const size_t size = mode == 1 ? 1 : mode == 2 || !one->has_base ? 4 : 0;
     one->has_displacement = size != 0;
+    one->is_long = size == 4;
     one->displacement = signed_at (at, size);
     return at + size;
 }
@@ -178,6 +192,15 @@ static size_t decode (const uint8_t *begin, instruction *one)
     one->immediate_size = size_of_immediate (one);
     one->immediate = signed_at (at, one->immediate_size);
     return (size_t)(at - begin) + one->immediate_size;
+}
+
+/* The same for an instruction that begins before `end`, after which nothing is read. */
+static size_t decode_before (const uint8_t *at, const uint8_t *end, instruction *one)
+{
+    if (end - at >= ROOM)
+        return decode (at, one);
+    uint8_t last[ROOM] = {0};
+    return decode (memcpy (last, at, (size_t)(end - at)), one);
 }
 
 /* ---- memory operands -------------------------------------------------------------------------- */
@@ -250,10 +273,8 @@ static uint8_t size_of_operand (const instruction *one)
 static bool are_flags_tested (const uint8_t *at, const uint8_t *end)
 {
     for (int i = 0; i < 8 && at < end; i++) {
-        uint8_t bytes[ROOM] = {0};
         instruction next;
-        memcpy (bytes, at, end - at < INSTRUCTION_MAX ? (size_t)(end - at) : INSTRUCTION_MAX);
-        const size_t size = decode (bytes, &next);
+        const size_t size = decode_before (at, end, &next);
         const bool overwrites = next.code < 0x40 ? (next.code & 0x30) != 0x10
                                                  : is_among (next.code, "\x84\x85\xc3\xe8\xff");
         if (next.map == 0 && size && overwrites)
@@ -318,11 +339,8 @@ bool pxi_code_references (const pxi_code *code, pxi_reference_fn *take, void *co
     const reading in = {code, take, context};
     const uint8_t *end = code->begin + code->size;
     for (const uint8_t *at = code->begin; at < end;) {
-        uint8_t last[ROOM] = {0};
         instruction one;
-        if (end - at < ROOM)
-            memcpy (last, at, (size_t)(end - at));
-        const size_t size = decode (end - at < ROOM ? last : at, &one);
+        const size_t size = decode_before (at, end, &one);
         if (!size)
             return false;
         at += size;
@@ -340,4 +358,67 @@ uintptr_t pxi_code_stub (const uint8_t *stub)
     at += *at == 0xf2;
     return at[0] == 0xff && at[1] == 0x25 ? (uintptr_t)at + 6 + (uintptr_t)signed_at (at + 2, 4)
                                           : 0;
+}
+
+/* ---- single instructions ---------------------------------------------------------------------- */
+
+static pxi_flow flow_of (const instruction *one)
+{
+    const bool is_computed = one->map == 0 && one->code == 0xff;
+    if (one->map == 0 && (one->code == 0xc2 || one->code == 0xc3))
+        return PXI_FLOW_RETURN;
+    if (one->layout != 'j' && one->layout != 'J')
+        return is_computed && one->field == 2   ? PXI_FLOW_CALL
+               : is_computed && one->field == 4 ? PXI_FLOW_JUMP
+                                                : PXI_FLOW_NEXT;
+    return one->code == 0xe8                        ? PXI_FLOW_CALL
+           : one->code == 0xe9 || one->code == 0xeb ? PXI_FLOW_JUMP
+                                                    : PXI_FLOW_BRANCH;
+}
+
+/* These are xchg, cmpxchg and bts. Reference counts use other instructions. */
+static bool is_exchange (const instruction *one)
+{
+    return one->map == 0 ? one->code == 0x86 || one->code == 0x87
+                         : one->is_locked && is_among (one->code, "\xab\xb0\xb1\xba\xc7");
+}
+
+static void describe_operation (const instruction *one, pxi_instruction *to)
+{
+    const uint8_t code = one->map == 0 ? one->code : 0;
+    const int extended = (one->extension & 1) << 3;
+    if (one->has_operand && (code == 0x8b || code == 0x03)) {
+        to->operation = code == 0x8b ? PXI_MOVE : PXI_ADD;
+        to->result = one->field | (one->extension & 4) << 1;
+    } else if (!one->has_operand && (code == 0xc7 || code == 0x81) && !one->field) {
+        to->operation = code == 0xc7 ? PXI_MOVE : PXI_ADD;
+        to->result = one->base | extended;
+    } else if (code == 0x05 || (code & 0xf8) == 0xb8) {
+        to->operation = code == 0x05 ? PXI_ADD : PXI_MOVE;
+        to->result = code == 0x05 ? 0 : (code & 7) | extended;
+    }
+}
+
+bool pxi_code_decode (uintptr_t at, uintptr_t end, pxi_instruction *decoded)
+{
+    instruction one;
+    const uintptr_t next = at + decode_before ((const uint8_t *)at, (const uint8_t *)end, &one);
+    const bool is_direct = one.layout == 'j' || one.layout == 'J';
+    *decoded = (pxi_instruction){
+        .at = at,
+        .next = next,
+        .flow = flow_of (&one),
+        .target = is_direct ? next + (uintptr_t)one.immediate : 0,
+        .access = one.has_operand ? access_of (&one, true) : 0,
+        .size = one.has_operand ? size_of_operand (&one) : 0,
+        .address = one.is_relative ? next + (uintptr_t)one.displacement : 0,
+        .displacement = one.displacement,
+        .base = one.has_base ? one.base | (one.extension & 1) << 3 : PXI_REGISTER_NONE,
+        .is_indexed = one.is_scaled,
+        .is_in_thread = one.is_segment && one.has_operand,
+        .is_relocatable = one.is_long,
+        .is_exchange = one.has_operand && is_exchange (&one),
+        .number = !is_direct && one.immediate_size >= 4 ? one.immediate : 0};
+    describe_operation (&one, decoded);
+    return next != at;
 }

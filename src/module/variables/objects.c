@@ -7,7 +7,6 @@
 #include "base/number.h"
 #include "module/imports.h"
 #include "module/libraries.h"
-#include "module/load.h"
 #include "module/scratch.h"
 
 static pxi_object *object_new (const pxi_objects *objects, const struct dl_phdr_info *info)
@@ -21,7 +20,8 @@ static pxi_object *object_new (const pxi_objects *objects, const struct dl_phdr_
     object->info = (struct dl_phdr_info){.dlpi_addr = info->dlpi_addr,
                                          .dlpi_name = name,
                                          .dlpi_phdr = info->dlpi_phdr,
-                                         .dlpi_phnum = info->dlpi_phnum};
+                                         .dlpi_phnum = info->dlpi_phnum,
+                                         .dlpi_tls_modid = info->dlpi_tls_modid};
     object->begin = UINTPTR_MAX;
     for (size_t i = 0; i < info->dlpi_phnum; i++) {
         const ElfW (Phdr) *part = &info->dlpi_phdr[i];
@@ -30,8 +30,7 @@ static pxi_object *object_new (const pxi_objects *objects, const struct dl_phdr_
         object->begin = pxi_min (object->begin, info->dlpi_addr + part->p_vaddr);
         object->end = pxi_max (object->end, info->dlpi_addr + part->p_vaddr + part->p_memsz);
     }
-    const bool has_module =
-        pxi_segment_at (info, PT_LOAD, (uintptr_t)objects->module->task_functions[0]);
+    const bool has_module = pxi_segment_at (info, PT_LOAD, objects->code);
     object->key = has_module ? "" : !*name ? "the application" : slash ? slash + 1 : name;
     return object;
 }

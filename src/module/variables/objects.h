@@ -7,6 +7,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
+#include "module/elf_file.h"
 #include "module/variables/code.h"
 
 typedef struct pxi_module pxi_module;
@@ -55,7 +56,8 @@ struct pxi_object {
 };
 
 typedef struct pxi_objects {
-    const pxi_module *module;
+    const pxi_module *module; /* NULL = none */
+    uintptr_t code;           /* an address in the file of the module, or in its stead */
     pxi_object *first;
     uint64_t n_loads;
     bool lacks_memory; /* so units or objects are missing */
@@ -76,6 +78,10 @@ bool pxi_objects_provide (const pxi_objects *objects, const char *name);
 
 /* units.c. Divide the file, unless that is done. */
 void pxi_object_divide (pxi_objects *objects, pxi_object *object);
+/* Read the symbols of the file, which the caller frees. The table may be empty. False: out of memory. */
+bool pxi_object_read_symbols (const pxi_object *object, pxi_elf_table *table);
+/* Return whether a variable is the user's, and not one of a compiler, its libraries or the headers of peerexec. */
+bool pxi_name_is_users (const char *name);
 /* Return whether these bytes of a variable are as the file has them. */
 bool pxi_object_is_initial (const pxi_object *object, uintptr_t at, size_t size);
 /* Return the index of the first unit that ends after the address; n_units = there is none. */

@@ -33,8 +33,7 @@ static bool begins (const char *text, const char *prefix)
 
 /* ---- with symbols ----------------------------------------------------------------------------- */
 
-/* Compilers, their libraries and the headers of peerexec have variables with names of their own. */
-static bool is_users (const char *name)
+bool pxi_name_is_users (const char *name)
 {
     static const char *const others[] = {
         "__",     "_ZGV",    "_ZN2px",         "_ZZN2px", "_ZZNK2px",   "_ZSt", "_ZNSt",
@@ -82,7 +81,7 @@ static void add_symbol (const dividing *in, const ElfW (Sym) * symbol, const cha
     else if (type == STT_OBJECT)
         add (in, at, symbol->st_size,
              !pxi_object_is_writable (in->object, at) || begins (name, "px_") ? PXI_UNIT_CONSTANT
-             : is_users (name) && !is_ignored                                 ? PXI_UNIT_VARIABLE
+             : pxi_name_is_users (name) && !is_ignored                        ? PXI_UNIT_VARIABLE
                                                                               : PXI_UNIT_IGNORED,
              name);
 }
@@ -151,18 +150,25 @@ bool pxi_object_is_initial (const pxi_object *object, uintptr_t at, size_t size)
     return is_initial;
 }
 
+bool pxi_object_read_symbols (const pxi_object *object, pxi_elf_table *table)
+{
+    pxi_elf file;
+    *table = (pxi_elf_table){0};
+    if (!open_file (object, &file))
+        return true;
+    const bool has_memory = !is_loaded_from (object, &file) ||
+                            (pxi_elf_table_read (&file, SHT_SYMTAB, table) &&
+                             (table->size || (pxi_elf_table_fini (table),
+                                              pxi_elf_table_read (&file, SHT_DYNSYM, table))));
+    pxi_elf_close (&file);
+    return has_memory;
+}
+
 /* Add the symbols of the file. Return whether these include the static ones. */
 static bool add_symbols (const dividing *in)
 {
-    pxi_elf file;
-    pxi_elf_table table = {0};
-    if (!open_file (in->object, &file))
-        return false;
-    bool has_memory = !is_loaded_from (in->object, &file) ||
-                      (pxi_elf_table_read (&file, SHT_SYMTAB, &table) &&
-                       (table.size || (pxi_elf_table_fini (&table),
-                                       pxi_elf_table_read (&file, SHT_DYNSYM, &table))));
-    pxi_elf_close (&file);
+    pxi_elf_table table;
+    const bool has_memory = pxi_object_read_symbols (in->object, &table);
     in->objects->lacks_memory |= !has_memory;
     const ElfW (Sym) *symbols = table.entries;
     const size_t n = has_memory ? table.size / sizeof *symbols : 0;
@@ -244,7 +250,7 @@ static void add_declared (const dividing *in)
 {
     const pxi_module *module = in->objects->module;
     const struct dl_phdr_info *info = &in->object->info;
-    for (size_t i = 0; i < module->n_globals; i++)
+    for (size_t i = 0; module && i < module->n_globals; i++)
         add (in, (uintptr_t)module->globals[i]->address, module->globals[i]->value_size,
              PXI_UNIT_SENT, module->globals[i]->name);
     for (size_t i = 0; i < info->dlpi_phnum; i++) {

@@ -32,6 +32,7 @@ pxi_variables *pxi_variables_new (const pxi_module *module)
     pthread_mutex_init (&variables->lock, NULL);
     pthread_mutex_init (&variables->calls_lock, NULL);
     variables->objects.module = module;
+    variables->objects.code = module->n_tasks ? (uintptr_t)module->task_functions[0] : 0;
     variables->search.objects = &variables->objects;
     pxi_memory_init (&variables->memory, &variables->objects);
     pxi_map_init (&variables->by_span, VARIABLES_MAX, 0);

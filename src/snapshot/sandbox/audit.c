@@ -33,8 +33,7 @@ static bool protect (pxi_extent pages, bool is_open)
         return false;
     NEED (SYS_mprotect, pages.begin, pages.end - pages.begin,
           is_open ? protection : protection & ~(uint64_t)PROT_WRITE);
-    if (is_open)
-        pxi_pager_mark (pages, PXI_PAGES_OPENED);
+    pxi_pager_mark (pages, is_open ? PXI_PAGES_OPENED : PXI_PAGES_CLOSED);
     return true;
 }
 

@@ -168,6 +168,7 @@ void pxi_inner_branch (pxi_loop *loop, pxi_inner_round *round)
     const pxi_overlap overlap = pxi_overlap_of (&loop->def);
     const int64_t began_ns = pxi_sandbox_clock_ns (CLOCK_MONOTONIC),
                   offset_ns = self->work_offset_ns;
+    pxi_traps_end_section ();
     if (overlap == PXI_OVERLAP_OBJECTS) {
         pxi_stop why = {.kind = PXI_STOP_FAILURE};
         pxi_format (why.path, sizeof why.path, "%s", pxi_overlap_explain_objects (&loop->def));

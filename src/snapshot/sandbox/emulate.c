@@ -1,5 +1,5 @@
 /* The system calls that an item may make. Answers come from the snapshot's pxi_origin, so they are those of the
- * submitter. The exceptions are getpid and uname, by which an item asks where it runs.
+ * submitter. The exceptions are getpid, gettid and uname, by which an item asks where it runs.
  *
  * Each call needs a row in docs/reference/loop-items.md, which a test compares with the table below. The kernel cannot
  * write to the snapshot's read-only pages, so its results are copied from the handler's stack. */
@@ -12,6 +12,7 @@
 #include <limits.h>
 #include <linux/futex.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/uio.h>
 #include <sys/utsname.h>
 
@@ -157,8 +158,28 @@ static long on_clock_nanosleep (const long *a)
 
 /* ---- the thread and its host ------------------------------------------------------------------ */
 
+/* Programs seed generators with a thread's ids, so each sandbox draws its own. No real thread has such a number. The C
+ * library takes a pthread_t for the address of the thread's descriptor, which is therefore copied. */
+static void draw_identity (void)
+{
+    enum { REAL_IDS = 1 << 22, IDS = 1 << 30, DESCRIPTOR_SIZE = 1024 };
+    uint32_t numbers[2] = {0};
+    NEED (SYS_getrandom, numbers, sizeof numbers, 0);
+    SANDBOX->thread_id = REAL_IDS + numbers[0] % (IDS - REAL_IDS);
+    SANDBOX->thread = IDENTITY_ADDRESS + (numbers[1] & -(uint32_t)sizeof (void *));
+    NEED (SYS_mmap, PXI_PAGE_OF (SANDBOX->thread), 2 * PXI_PAGE, PROT_READ | PROT_WRITE,
+          MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1);
+    memcpy ((void *)SANDBOX->thread, __builtin_thread_pointer (), DESCRIPTOR_SIZE);
+}
+
+uintptr_t pxi_sandbox_thread (void)
+{
+    return SANDBOX->thread;
+}
+
 void pxi_sandbox_inherit (void)
 {
+    draw_identity ();
     SANDBOX->signal_mask = ORIGIN->signal_mask;
     if (ORIGIN->gs_base)
         NEED (SYS_arch_prctl, ARCH_SET_GS, ORIGIN->gs_base);
@@ -176,10 +197,9 @@ static long on_uname (const long *a)
     return a[0] ? store (a[0], &names, sizeof names) : STOPS;
 }
 
-/* The C library has cached this id, and stores it in the locks that the item takes. */
 static long on_gettid (const long *a)
 {
-    return ORIGIN->thread_id;
+    return SANDBOX->thread_id;
 }
 
 /* Programs index tables with these numbers, and have sized the tables for the submitter. */

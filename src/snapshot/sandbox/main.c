@@ -100,6 +100,7 @@ void pxi_sandbox_trace (pxi_item_trace *trace, const ucontext_t *context)
 
 void pxi_sandbox_report (pxi_stop *stop)
 {
+    pxi_traps_end_section ();
     begin_result ();
     memcpy (pxi_sandbox_note (PXI_CHUNK_STOP, 0, sizeof *stop), stop, sizeof *stop);
     if (stop->kind == PXI_STOP_WRITE)
@@ -111,6 +112,7 @@ void pxi_sandbox_report (pxi_stop *stop)
 /* If the unwinder crashes on a damaged stack, the first stop is reported without its outer frames. */
 void pxi_sandbox_stop (pxi_stop *stop, const ucontext_t *context)
 {
+    pxi_traps_end_section ();
     if (!SANDBOX->stop) {
         SANDBOX->stop = stop;
         pxi_sandbox_trace (&stop->trace, context);
@@ -150,9 +152,15 @@ static void on_fault (int signal, siginfo_t *info, void *context)
     const bool is_missing = signal == SIGSEGV && info->si_code == SEGV_MAPERR;
     const bool is_write = (is_missing || (signal == SIGSEGV && info->si_code == SEGV_ACCERR)) &&
                           (registers[REG_ERR] & IS_WRITE);
-    if (is_write ? pxi_audit_fault (address, context)
-                 : is_missing && pxi_pager_map ((pxi_extent){address, address + 1}))
+    if (SANDBOX->is_ready && pxi_traps_handle (signal, info, is_write, context))
         return;
+    if (is_write && pxi_audit_fault (address, context))
+        return;
+    if (!is_write && is_missing && pxi_pager_map ((pxi_extent){address, address + 1})) {
+        if (SANDBOX->is_ready && (pxi_pager_region (address)->flags & PROT_EXEC))
+            pxi_traps_update ();
+        return;
+    }
     if (signal == SIGILL && pxi_cpu_emulate (&SANDBOX->plan->dispatch, context))
         return;
     if (signal == SIGTRAP && pxi_patch_breakpoint (context))
@@ -209,6 +217,7 @@ static void set_up (const pxi_snapshot_plan *plan, const pxi_sandbox_start *star
     self->sites = list_area (5);
     self->levels = list_area (6);
     self->received = list_area (7);
+    self->breakpoints = list_area (8);
     pxi_inner_start_clock ();
     const stack_t stack = {.ss_sp = self->signal_stack, .ss_size = sizeof self->signal_stack};
     NEED (SYS_sigaltstack, &stack);
@@ -231,6 +240,7 @@ static void set_up (const pxi_snapshot_plan *plan, const pxi_sandbox_start *star
         pxi_locals_write (plan->loop->locals);
     }
     self->is_ready = true;
+    pxi_traps_start ();
 }
 
 /* ---- chunks ----------------------------------------------------------------------------------- */
@@ -272,6 +282,8 @@ static __attribute__ ((noinline)) bool run_items (const px_loop *def, int64_t be
         self->item_end =
             self->item + (int64_t)pxi_min (self->chunk.step, (uint64_t)(end - self->item));
         goes_on = !def->run (def->context, self->item, self->item_end, total);
+        if (self->locks.depth)
+            pxi_traps_end_section ();
     }
     return goes_on;
 }
@@ -308,6 +320,7 @@ static void run_chunk (const pxi_loop *loop, const pxi_loop_chunk *chunk)
     SANDBOX->inner_ns = 0;
     SANDBOX->n_first_siblings = chunk->n_siblings;
     pxi_watch_reset ();
+    pxi_traps_update ();
     begin_result ();
     const int64_t begin = pxi_loop_item (loop, chunk->begin),
                   end = pxi_loop_item (loop, chunk->end);

@@ -11,11 +11,6 @@
 
 enum { READ_SIZE_MAX = 1 << 30 };
 
-typedef struct declared_row {
-    pxi_extent bytes;
-    const px_memory *memory;
-} declared_row;
-
 /* Return whether one of the outputs from `first` on is an array with PX_MEMORY_ANYWHERE that has some of the bytes. */
 static bool has_elements (const px_memory *first, pxi_extent bytes)
 {

@@ -9,12 +9,13 @@
 
 #include "base/number.h"
 
-enum { MAPPED = 1, OPENED = 2, PATCHED = 4 }; /* the state of a page */
-enum { MAPPINGS_MAX = 16384 };                /* a quarter of the usual vm.max_map_count */
+enum { MAPPED = 1, OPENED = 2, PATCHED = 4, WRITABLE = 8 }; /* the state of a page */
+enum { MAPPINGS_MAX = 16384 }; /* a quarter of the usual vm.max_map_count */
 
 typedef struct pxi_sandbox_segment {
     uint16_t layers[PXI_SEGMENT_PAGES];
     uint8_t states[PXI_SEGMENT_PAGES];
+    bool is_selected[PXI_SEGMENT_PAGES];
     uintptr_t address;
     struct pxi_sandbox_segment *next; /* in its bucket */
 } segment;
@@ -159,9 +160,42 @@ void pxi_pager_mark (pxi_extent bytes, pxi_page_use use)
     for (uintptr_t page = PXI_PAGE_OF (bytes.begin); page < bytes.end; page += PXI_PAGE) {
         uint8_t *state = &segment_at (page)->states[PXI_PAGE_INDEX (page)];
         *state = use == PXI_PAGES_RESTORED ? *state & PATCHED : *state;
-        *state |= MAPPED | (use == PXI_PAGES_OPENED    ? OPENED
+        *state = use == PXI_PAGES_CLOSED ? *state & ~WRITABLE : *state;
+        *state |= MAPPED | (use == PXI_PAGES_OPENED    ? OPENED | WRITABLE
                             : use == PXI_PAGES_PATCHED ? PATCHED
                                                        : 0);
+    }
+}
+
+bool pxi_pager_is_mapped (uintptr_t address)
+{
+    return segment_at (address)->states[PXI_PAGE_INDEX (address)] || is_in_base (address);
+}
+
+void pxi_pager_select (pxi_extent bytes, bool is_selected)
+{
+    for (uintptr_t page = PXI_PAGE_OF (bytes.begin); page < bytes.end && bytes.begin < bytes.end;
+         page += PXI_PAGE)
+        segment_at (page)->is_selected[PXI_PAGE_INDEX (page)] = is_selected;
+}
+
+void pxi_pager_hide (bool is_hidden)
+{
+    EACH_IN (const segment, at, &SANDBOX->segments) {
+        for (size_t first = 0, end; first < PXI_SEGMENT_PAGES; first = end) {
+            const uintptr_t begin = at->address + first * PXI_PAGE;
+            const uint8_t state = at->states[first];
+            const pxi_region *region =
+                state && at->is_selected[first] ? pxi_pager_region (begin) : NULL;
+            for (end = first + 1; region && end < PXI_SEGMENT_PAGES && at->is_selected[end] &&
+                                  at->states[end] == state &&
+                                  at->address + end * PXI_PAGE < region->end;)
+                end++;
+            const uint64_t allowed = PROT_READ | PROT_EXEC | (state & WRITABLE ? PROT_WRITE : 0);
+            if (region)
+                NEED (SYS_mprotect, begin, (end - first) * PXI_PAGE,
+                      is_hidden ? PROT_NONE : region->flags & allowed);
+        }
     }
 }
 

@@ -10,6 +10,8 @@
 _Noreturn void pxi_sandbox_main (const pxi_snapshot_plan *plan, const pxi_sandbox_start *start);
 /* In a sandbox: run a valid loop with at least one item, as px_loop_run () does. */
 px_err pxi_sandbox_run_loop (const px_loop *def, void **total);
+/* The replacement of pthread_self (). */
+uintptr_t pxi_sandbox_thread (void);
 
 typedef struct pxi_replacement {
     const char *name;

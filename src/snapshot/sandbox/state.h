@@ -19,8 +19,9 @@
 #define HEAP_ADDRESS (PXI_SANDBOX_BEGIN + 0xb7300000)
 #define POOL_ADDRESS (PXI_SANDBOX_END - (UINT64_C (1) << 36)) /* of the buffers for OpenBLAS */
 #define LIST_SIZE (UINT64_C (1) << 34)
-#define LISTS_ADDRESS (POOL_ADDRESS - 8 * LIST_SIZE) /* of the other areas */
-#define ITEM_STACK_END LISTS_ADDRESS                 /* the stacks of inner sandboxes continue it */
+#define IDENTITY_ADDRESS (POOL_ADDRESS - LIST_SIZE)      /* of the values of pthread_self () */
+#define LISTS_ADDRESS (IDENTITY_ADDRESS - 9 * LIST_SIZE) /* of the other areas */
+#define ITEM_STACK_END LISTS_ADDRESS /* the stacks of inner sandboxes continue it */
 #define HEAP_LIMIT (ITEM_STACK_END - 2 * PXI_ITEM_STACK_MAX)
 
 enum { SIZE_CLASSES = 160, TRACED_WRITES = 32, SIGNAL_STACK_SIZE = 256 << 10 };
@@ -42,6 +43,19 @@ typedef struct dirty_page {
     bool is_kept;     /* it stays open for the next chunk, which will probably write to it too */
     bool is_restored; /* the next search for changes can skip it */
 } dirty_page;
+
+typedef struct declared_row {
+    pxi_extent bytes;
+    const px_memory *memory;
+} declared_row;
+
+/* The critical sections of items. */
+typedef struct locks {
+    uint32_t depth;              /* locks that the item is known to hold */
+    uint64_t n_steps, last_step; /* so far, and at which this section is no longer watched */
+    uint64_t selected; /* 1 plus the first unit of the chunk whose foreign pages are selected */
+    bool has_outputs, is_hidden, is_stepping, is_updating;
+} locks;
 
 typedef struct objects {
     area blocks; /* of old memory that the chunk's objects own, in ascending order */
@@ -140,6 +154,10 @@ typedef struct sandbox {
     /* of the pool: the number mapped, and a bit for each in use */
     uint32_t n_buffers, used_buffers;
     uint64_t signal_mask; /* as items see it */
+    uintptr_t thread;     /* and their pthread_self () */
+    uint32_t thread_id;
+    area breakpoints;
+    locks locks;
     watch watch;
     char signal_stack[SIGNAL_STACK_SIZE];
 } sandbox;
@@ -172,11 +190,16 @@ const pxi_region *pxi_pager_region (uintptr_t address);
 bool pxi_pager_map (pxi_extent bytes);
 typedef enum pxi_page_use {
     PXI_PAGES_OPENED,   /* items may change them, and inner sandboxes inherit that */
+    PXI_PAGES_CLOSED,   /* they keep these changes, but are read-only again */
     PXI_PAGES_RESTORED, /* they equal the snapshot again */
     PXI_PAGES_PATCHED,
 } pxi_page_use;
 void pxi_pager_mark (pxi_extent bytes, pxi_page_use use);
 void pxi_pager_each_opened (void (*visit) (void *context, pxi_extent pages), void *context);
+bool pxi_pager_is_mapped (uintptr_t address);
+/* Choose the pages for the next function, which makes those that are mapped inaccessible, or undoes that. */
+void pxi_pager_select (pxi_extent bytes, bool is_selected);
+void pxi_pager_hide (bool is_hidden);
 /* Copy bytes of the snapshot from the worker's file, and zeros for pages that cannot be read. */
 void pxi_pager_read (void *to, uintptr_t address, size_t size);
 
@@ -208,7 +231,7 @@ void pxi_tally_merge (const pxi_chunk_result *result, const pxi_loop *loop, uint
 void pxi_tally_flush (void);
 
 /* ---- emulate.c ---- */
-/* Give the sandbox the signal mask and GS base of the loop's caller. */
+/* Give the sandbox ids of its own, and the signal mask and GS base of the loop's caller. */
 void pxi_sandbox_inherit (void);
 /* Answer an item's system call, which has four arguments. False: the item must stop. */
 bool pxi_sandbox_emulate (long number, const long *arguments, long *result);
@@ -222,6 +245,15 @@ void pxi_watch_start (void);
 void pxi_watch_sample (const ucontext_t *context);
 /* Forget the earlier samples, because the sandbox gets new input. */
 void pxi_watch_reset (void);
+
+/* ---- traps.c ---- */
+void pxi_traps_start (void);
+/* Set the breakpoints that are due, after code has been mapped or time has passed. */
+void pxi_traps_update (void);
+/* Return whether a signal belongs to a breakpoint or a critical section. The instruction is then tried again. */
+bool pxi_traps_handle (int signal, const siginfo_t *info, bool is_write, ucontext_t *context);
+/* Stop watching the item's critical section, if it has one. */
+void pxi_traps_end_section (void);
 
 /* ---- main.c ---- */
 /* Extend an area by `size` bytes, and return their address. The sandbox exits if there is no memory. */

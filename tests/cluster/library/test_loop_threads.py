@@ -94,19 +94,6 @@ def test_partial_sums_of_slots_are_not_lost(program, worker):
     assert done.returncode == 0 and "changes the variable 'sums'" in done.stderr, done.stderr
 
 
-@pytest.mark.parametrize('region, n_warnings', [('', 1), ('_Pragma ("omp parallel") seen[0] = 0;', 0)])
-def test_a_leftover_thread_number_of_openmp_causes_a_warning(build, scratch, program, region, n_warnings):
-    path = compiled(build, scratch, 'gcc', 'port.c', '''
-        #include <omp.h>
-        #include <peerexec/peerexec.h>
-        int seen[2];
-        void item (size_t i, void *context) { seen[i] = omp_get_thread_num (); }
-        int main (void) { %s return px_parallel_for (0, 2, item, 0) || px_parallel_for (0, 2, item, 0); }
-        ''' % region, '-fopenmp')
-    done = program(path=path)
-    assert (done.returncode, done.stderr.count('use px_loop_slot ()')) == (0, n_warnings), done.stderr
-
-
 # ---- stacks -----------------------------------------------------------------------------------------------
 
 @pytest.mark.parametrize('setting', [{'stack_kib': 'unlimited'}, {'stack_kib': 320 << 10}, {'OMP_STACKSIZE': '320 m'}],

@@ -23,6 +23,7 @@ REASONS = {probe: reason for reason, probes in {
     'makes a system call': 'other_clock thread_clock cpu_sleep raises other_call call_of_32_bits other_descriptor maps',
     'uses the file': 'reads_input terminal',
     'frees ': 'frees_old',
+    'shares the thread-local variable': 'callers_value specific',
     'changes |makes a system call|uses the file': 'other_stream',
     'waits for another thread': 'futex_wait callers_mutex yields spins spins_on_flag backs_off counts_attempts polls',
     'uses shared memory': 'shared shared_file',

@@ -215,10 +215,8 @@ static long uname_ (void)
 
 static long gettid_ (void)
 {
-    pthread_mutex_t mutex = PTHREAD_ERRORCHECK_MUTEX_INITIALIZER_NP;
-    need (!pthread_mutex_lock (&mutex));
-    const bool is_owner = mutex.__data.__owner == syscall (SYS_gettid);
-    return !pthread_mutex_unlock (&mutex) && is_owner;
+    const long id = syscall (SYS_gettid);
+    return id > 0 && id == syscall (SYS_gettid) && (id == own_pid) != is_remote ();
 }
 
 static cpu_set_t own_cpus;
@@ -447,7 +445,7 @@ static long instructions (void)
 
 /* ---- the thread ------------------------------------------------------------------------------- */
 
-static _Thread_local long own_value = 7;
+static _Thread_local long own_value = 7, set_value;
 static pthread_t caller;
 static pthread_key_t key;
 
@@ -462,9 +460,9 @@ static long initial_value (void)
     return own_value;
 }
 
-static void set_own_value (void)
+static long callers_value (void)
 {
-    own_value = 8;
+    return set_value;
 }
 
 static long specific (void)
@@ -840,7 +838,7 @@ static const probe probes[] = {
     {"instructions", .observe = instructions},
     {"errno", .observe = errno_},
     {"initial_value", .observe = initial_value},
-    {"callers_value", .observe = initial_value, set_own_value},
+    {"callers_value", .observe = callers_value},
     {"specific", .observe = specific},
     {"self", .observe = self},
     {"slot", .observe = slot},
@@ -912,6 +910,7 @@ static void prepare_all (void)
     sigset_t one;
     own_pid = getpid ();
     caller = pthread_self ();
+    set_value = 8;
     sigemptyset (&one);
     sigaddset (&one, SIGUSR2);
     need (!pthread_sigmask (SIG_BLOCK, &one, NULL) && !pthread_key_create (&key, NULL) &&

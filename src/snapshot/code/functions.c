@@ -1,0 +1,289 @@
+/* Reads the code of the program and of the user's libraries. A call of a system library is known only by its name. */
+#include "snapshot/code/functions.h"
+
+#include "base/prng.h"
+#include "module/imports.h"
+#include "module/scratch.h"
+#include "module/symbols.h"
+
+enum { STUB_SIZE = 16 };
+#define LIBRARY_SIZE_MAX (UINT64_C (64) << 20) /* a larger one would take seconds to read */
+
+typedef struct reading {
+    pxi_functions *functions;
+    pxi_storage *storage;
+    pxi_function **by_name;
+    pxi_function *function; /* that is being read */
+} reading;
+
+/* ---- files ------------------------------------------------------------------------------------ */
+
+static const char *file_name (const pxi_object *object)
+{
+    const char *slash = strrchr (object->info.dlpi_name, '/');
+    return slash ? slash + 1 : object->info.dlpi_name;
+}
+
+/* If the loop is in a plug-in, as of Python, the other files of the process have nothing to do with it. A BLAS keeps
+ * only buffers in its threads. */
+static bool is_wanted (const pxi_objects *objects, pxi_object *object)
+{
+    static const char *const blas[] = {"libopenblas", "libmkl_", "libblis", NULL};
+    const pxi_object *own = pxi_object_at (objects, objects->code);
+    const bool is_plugin = own && own != objects->first && !pxi_symbol_is_dynamic (NULL, "px_") &&
+                           !pxi_symbol_is_dynamic (NULL, file_name (own));
+    if (object == own || object == objects->first)
+        return object == own || !is_plugin;
+    return (!is_plugin || pxi_symbol_is_dynamic ((void *)objects->code, file_name (object))) &&
+           object->end - object->begin <= LIBRARY_SIZE_MAX &&
+           !pxi_name_is_among (file_name (object), blas) &&
+           !pxi_library_is_scratch (object->info.dlpi_name) && pxi_object_is_private (object);
+}
+
+pxi_functions *pxi_functions_new (uintptr_t body)
+{
+    pxi_functions *functions = calloc (1, sizeof *functions);
+    if (!functions)
+        return NULL;
+    functions->objects.code = body;
+    pxi_objects_update (&functions->objects);
+    for (pxi_object *at = functions->objects.first; at; at = at->next) {
+        at->is_private = is_wanted (&functions->objects, at);
+        at->is_judged = true;
+        if (at->is_private)
+            functions->files = pxi_mix64 (pxi_mix64 (functions->files + at->begin) + at->end);
+    }
+    if (functions->objects.lacks_memory)
+        pxi_functions_free (&functions);
+    return functions;
+}
+
+void pxi_functions_free (pxi_functions **functions_p)
+{
+    pxi_functions *functions = *functions_p;
+    *functions_p = NULL;
+    if (!functions)
+        return;
+    PXI_EACH_OF (at, functions->all, functions->n) {
+        free (at->links);
+        free (at->uses);
+        free (at->traps);
+    }
+    PXI_EACH_OF (at, functions->tables, functions->n_tables)
+        pxi_elf_table_fini (at);
+    free (functions->tables);
+    free (functions->all);
+    pxi_objects_fini (&functions->objects);
+    free (functions);
+}
+
+/* ---- lookups ---------------------------------------------------------------------------------- */
+
+static int compare_place (const void *address, const void *element)
+{
+    const pxi_function *function = element;
+    return (uintptr_t)address < function->at ? -1 : (uintptr_t)address >= function->end;
+}
+
+pxi_function *pxi_function_at (const pxi_functions *functions, uintptr_t address)
+{
+    return functions->n ? bsearch ((void *)address, functions->all, functions->n,
+                                   sizeof *functions->all, compare_place)
+                        : NULL;
+}
+
+static pxi_function *function_from (const reading *in, uintptr_t address)
+{
+    pxi_function *found = pxi_function_at (in->functions, address);
+    return found && found->at == address ? found : NULL;
+}
+
+static int by_place (const void *a, const void *b)
+{
+    return compare_place ((void *)((const pxi_function *)a)->at, b);
+}
+
+static int by_name (const void *a, const void *b)
+{
+    return strcmp ((*(pxi_function *const *)a)->name, (*(pxi_function *const *)b)->name);
+}
+
+/* Return the name for which the dynamic linker fills a word of the function's file; NULL = it is no such word. */
+static const char *import_at (const reading *in, uintptr_t word)
+{
+    const pxi_object *object = in->function->object;
+    const size_t index = word ? pxi_unit_index (object, word) : object->n_units;
+    return index < object->n_units && object->units[index].at == word &&
+                   object->units[index].kind == PXI_UNIT_LINK
+               ? object->units[index].name
+               : NULL;
+}
+
+/* The word may not be bound yet. */
+static pxi_function *imported (const reading *in, uintptr_t word, const char *name)
+{
+    pxi_function *bound = function_from (in, *(const uintptr_t *)word),
+                 *key = &(pxi_function){.name = name};
+    pxi_function **named = bound ? &bound
+                                 : (pxi_function **)bsearch ((void *)&key, (void *)in->by_name,
+                                                             in->functions->n, sizeof key, by_name);
+    return named ? *named : NULL;
+}
+
+/* ---- instructions ----------------------------------------------------------------------------- */
+
+static void add_link (const reading *in, uintptr_t at, pxi_function *to, bool is_call)
+{
+    pxi_function *from = in->function;
+    if (to && to != from)
+        in->functions->objects.lacks_memory |=
+            !PXI_ARRAY_APPEND (from->links, from->n_links, (pxi_function_link){at, to, is_call});
+}
+
+static void add_trap (const reading *in, uintptr_t at, pxi_trap_kind kind)
+{
+    in->functions->objects.lacks_memory |= !PXI_ARRAY_APPEND (
+        in->function->traps, in->function->n_traps, (pxi_function_trap){at, kind});
+}
+
+/* All keys of pthread_getspecific () count as one variable. */
+static void add_key (const reading *in, uintptr_t at, uint8_t access)
+{
+    in->functions->objects.lacks_memory |=
+        !PXI_ARRAY_APPEND (in->function->uses, in->function->n_uses,
+                           (pxi_storage_use){at, {1, 2}, "pthread_getspecific", access});
+}
+
+/* GCC asks for the thread's number in each region that it divides, and so does Eigen. */
+static bool has_own_team (const pxi_function *function)
+{
+    return strstr (function->name, "._omp_fn.") || pxi_name_begins (function->name, "_ZN5Eigen");
+}
+
+static void note_callee (const reading *in, uintptr_t at, const char *name)
+{
+    /* clang-format off */
+    static const char *const locks[] = {
+        "pthread_mutex_lock", "pthread_mutex_try", "pthread_mutex_timed", "pthread_mutex_clock", "pthread_rwlock_rd",
+        "pthread_rwlock_wr", "pthread_rwlock_try", "pthread_rwlock_timed", "pthread_rwlock_clock", "pthread_spin_lock",
+        "pthread_spin_try", "mtx_lock", "mtx_try", "mtx_timed", "sem_wait", "sem_try", "sem_timed", "g_mutex_lock",
+        "GOMP_critical_start", "GOMP_critical_name_start", "__kmpc_critical", "omp_set_lock", "omp_set_nest_lock",
+        "omp_test_", NULL};
+    static const char *const unlocks[] = {
+        "pthread_mutex_unlock", "pthread_rwlock_unlock", "pthread_spin_unlock", "mtx_unlock", "sem_post",
+        "g_mutex_unlock", "GOMP_critical_end", "GOMP_critical_name_end", "__kmpc_end_critical", "omp_unset_", NULL};
+    static const char *const directives[] = {
+        "GOMP_barrier", "GOMP_single", "GOMP_loop_", "GOMP_sections", "__kmpc_barrier", "__kmpc_single",
+        "__kmpc_for_static_init", "__kmpc_dispatch_init", NULL};
+    /* clang-format on */
+    if (pxi_name_is_among (name, locks))
+        add_trap (in, at, PXI_TRAP_LOCK);
+    else if (pxi_name_is_among (name, unlocks))
+        add_trap (in, at, PXI_TRAP_UNLOCK);
+    else if (pxi_name_begins (name, "omp_get_thread_num") && !has_own_team (in->function))
+        add_trap (in, at, PXI_TRAP_NUMBER);
+    else if (!strcmp (name, "pthread_getspecific") || !strcmp (name, "tss_get"))
+        add_key (in, at, PXI_ACCESS_READ);
+    else if (!strcmp (name, "pthread_setspecific") || !strcmp (name, "tss_set"))
+        add_key (in, at, PXI_ACCESS_WRITE);
+    else
+        in->function->shares_work |= pxi_name_is_among (name, directives);
+}
+
+static void read_call (const reading *in, const pxi_instruction *one)
+{
+    const bool may_be_stub =
+        pxi_segment_at (&in->function->object->info, PT_LOAD, one->target) &&
+        pxi_segment_at (&in->function->object->info, PT_LOAD, one->target + STUB_SIZE);
+    const uintptr_t word =
+        may_be_stub ? pxi_code_stub ((const uint8_t *)one->target) : one->address;
+    const char *name = import_at (in, word);
+    pxi_function *to =
+        name ? imported (in, word, name) : pxi_function_at (in->functions, one->target);
+    in->function->has_computed_call |= !name && !one->target;
+    add_link (in, one->at, to, true);
+    if (name || (to && (pxi_name_begins (to->name, "omp_") || pxi_name_begins (to->name, "GOMP_"))))
+        note_callee (in, one->at, name ? name : to->name);
+}
+
+static void read_instruction (const reading *in, const pxi_instruction *one)
+{
+    pxi_function *function = in->function;
+    const bool is_within = one->target >= function->at && one->target < function->end;
+    function->has_loop |= one->flow == PXI_FLOW_BRANCH && is_within && one->target <= one->at;
+    if (one->is_exchange)
+        add_trap (in, one->at, PXI_TRAP_EXCHANGE);
+    if (one->flow != PXI_FLOW_NEXT && one->flow != PXI_FLOW_RETURN && !is_within) {
+        read_call (in, one);
+    } else if (one->address) {
+        const char *name = import_at (in, one->address);
+        add_link (in, one->at,
+                  name ? imported (in, one->address, name) : function_from (in, one->address),
+                  false);
+    } else if (one->number && !function->object->info.dlpi_addr) {
+        add_link (in, one->at, function_from (in, (uintptr_t)one->number), false);
+    }
+}
+
+/* The function that constructs the thread-local objects of a source file uses all of them for each one. */
+static void read_function (reading *in, pxi_function *function)
+{
+    bool has_storage = false;
+    pxi_instruction one = {.next = function->at};
+    in->function = function;
+    while (one.next < function->end && !function->is_unread) {
+        function->is_unread = !pxi_code_decode (one.next, function->end, &one);
+        if (function->is_unread)
+            break;
+        read_instruction (in, &one);
+        has_storage = has_storage || pxi_storage_is_reached (in->storage, &one);
+    }
+    if (has_storage && !pxi_name_begins (function->name, "__tls_init") &&
+        !pxi_name_begins (function->name, "_ZTH"))
+        in->functions->objects.lacks_memory |= !pxi_storage_find_uses (in->storage, function);
+}
+
+/* ---- the program ------------------------------------------------------------------------------ */
+
+static bool add_object (reading *in, pxi_object *object)
+{
+    pxi_functions *to = in->functions;
+    pxi_elf_table symbols = {0};
+    pxi_object_divide (&to->objects, object);
+    PXI_EACH_OF (unit, object->units, object->n_units) {
+        if (unit->kind == PXI_UNIT_CODE &&
+            !PXI_ARRAY_APPEND (to->all, to->n,
+                               (pxi_function){unit->at, unit->at + unit->size,
+                                              unit->name ? unit->name : "", .object = object}))
+            return false;
+    }
+    if ((object->info.dlpi_tls_modid && !pxi_object_read_symbols (object, &symbols)) ||
+        !PXI_ARRAY_APPEND (to->tables, to->n_tables, symbols)) {
+        pxi_elf_table_fini (&symbols);
+        return false;
+    }
+    return pxi_storage_add (in->storage, object, &symbols);
+}
+
+bool pxi_functions_read (pxi_functions *functions)
+{
+    reading in = {functions, .storage = pxi_storage_new ()};
+    bool has_memory = in.storage != NULL;
+    for (pxi_object *at = functions->objects.first; at && has_memory; at = at->next)
+        has_memory = !at->is_private || add_object (&in, at);
+    in.by_name =
+        has_memory ? (pxi_function **)calloc (functions->n + 1, sizeof (pxi_function *)) : NULL;
+    if (in.by_name && functions->n) {
+        pxi_storage_sort (in.storage);
+        qsort (functions->all, functions->n, sizeof *functions->all, by_place);
+        for (size_t i = 0; i < functions->n; i++)
+            in.by_name[i] = &functions->all[i];
+        qsort ((void *)in.by_name, functions->n, sizeof (pxi_function *), by_name);
+        PXI_EACH_OF (at, functions->all, functions->n)
+            read_function (&in, at);
+    }
+    has_memory = in.by_name && !functions->objects.lacks_memory;
+    free ((void *)in.by_name);
+    pxi_storage_free (&in.storage);
+    return has_memory;
+}

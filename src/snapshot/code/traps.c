@@ -1,0 +1,322 @@
+/* A sandbox is a new thread that ends with its snapshot. That makes no difference to a thread-local variable that only
+ * items use, such as a buffer. It does if code outside the loop sets what items read, or reads what they leave.
+ *
+ * That code is what the program calls besides the body: from main (), from the functions that start the loop, and from
+ * OpenMP's regions. A function that is only called through pointers does not count, since it may be the body of another
+ * loop with the same buffer. Nor does a function that items call too, unless it hands the variable to its caller. */
+#include "snapshot/code/functions.h"
+
+#include <sys/auxv.h>
+
+#include "base/assert.h"
+#include "base/print.h"
+#include "module/imports.h"
+#include "module/symbols.h"
+
+/* The sets of functions. */
+enum {
+    INSIDE = 1,    /* the body leads to it */
+    CALLED = 2,    /* by calls alone */
+    OUTSIDE = 4,   /* the program calls it besides the body */
+    IN_REGION = 8, /* an OpenMP region calls it */
+    SUPPORT = 16,  /* an allocator or a runtime calls it */
+    STARTS = 32,   /* it starts the loop */
+    VISITED = 64,  /* in the search for accessors */
+};
+
+typedef struct foreign_use {
+    const pxi_storage_use *use;
+    const pxi_function *user;
+} foreign_use;
+
+typedef struct search {
+    const pxi_functions *functions;
+    pxi_function *body; /* NULL = its code is not in a file */
+    pxi_function **pending;
+    foreign_use *foreign; /* by code outside the loop, and by SUPPORT, which has no user */
+    size_t n_foreign;
+    pxi_traps *traps;
+    bool lacks_memory;
+} search;
+
+/* ---- sets ------------------------------------------------------------------------------------- */
+
+/* In a stripped file, a region looks like any other function whose address is taken. */
+static bool follows (const search *in, const pxi_function_link *link, uint8_t set)
+{
+    return link->is_call || set == INSIDE ||
+           ((set & (OUTSIDE | IN_REGION)) && link->to->object->is_stripped && link->to != in->body);
+}
+
+static void add_reached (const search *in, pxi_function *first, uint8_t set)
+{
+    size_t n = 0;
+    if (!first || (first->sets & set))
+        return;
+    first->sets |= set;
+    for (in->pending[n++] = first; n;) {
+        const pxi_function *from = in->pending[--n];
+        PXI_EACH_OF (link, from->links, from->n_links) {
+            if ((link->to->sets & set) || !follows (in, link, set))
+                continue;
+            PXI_ASSERT (n < in->functions->n);
+            link->to->sets |= set;
+            in->pending[n++] = link->to;
+        }
+    }
+}
+
+static bool starts_loop (const search *in, const pxi_function *function)
+{
+    PXI_EACH_OF (link, function->links, function->n_links) {
+        if (link->is_call ? link->to->sets & STARTS : link->to == in->body)
+            return true;
+    }
+    return false;
+}
+
+static void find_starters (const search *in)
+{
+    for (bool has_grown = true; has_grown;) {
+        has_grown = false;
+        PXI_EACH_OF (at, in->functions->all, in->functions->n) {
+            if (!(at->sets & (STARTS | INSIDE)) && starts_loop (in, at)) {
+                at->sets |= STARTS;
+                has_grown = true;
+            }
+        }
+    }
+}
+
+static bool is_support (const char *name)
+{
+    static const char *const prefixes[] = {"je_",   "mi_",   "tc_",     "scalable_", "__cxa_",
+                                           "GOMP_", "gomp_", "__libc_", "_gfortran", NULL};
+    return !strcmp (name, "malloc") || !strcmp (name, "free") || pxi_name_is_among (name, prefixes);
+}
+
+static void find_sets (const search *in)
+{
+    PXI_EACH_OF (at, in->functions->all, in->functions->n)
+        at->sets = 0;
+    add_reached (in, in->body, INSIDE);
+    add_reached (in, in->body, CALLED);
+    find_starters (in);
+    PXI_EACH_OF (at, in->functions->all, in->functions->n) {
+        const bool is_region = strstr (at->name, "._omp_fn.") || strstr (at->name, ".omp_outlined");
+        const bool is_root =
+            (at->sets & STARTS) || !strcmp (at->name, "main") || at->at == getauxval (AT_ENTRY);
+        if ((is_region && !(at->sets & INSIDE)) || (is_root && at->object->is_stripped))
+            add_reached (in, at, IN_REGION);
+        if ((is_region && !(at->sets & INSIDE)) || is_root)
+            add_reached (in, at, OUTSIDE);
+        if (is_support (at->name) && !at->object->is_stripped)
+            add_reached (in, at, SUPPORT);
+    }
+}
+
+/* ---- variables -------------------------------------------------------------------------------- */
+
+static bool overlap (pxi_extent a, pxi_extent b)
+{
+    return a.begin < b.end && b.begin < a.end;
+}
+
+static void add_foreign (search *in, const pxi_storage_use *use, const pxi_function *user)
+{
+    in->lacks_memory |= !PXI_ARRAY_APPEND (in->foreign, in->n_foreign, (foreign_use){use, user});
+}
+
+/* Add the uses of a function outside the loop, with those of the accessors that it shares with the items. */
+static void add_user (search *in, pxi_function *user)
+{
+    size_t n = 0;
+    in->pending[n++] = user;
+    for (size_t i = 0; i < n; i++) {
+        const pxi_function *at = in->pending[i];
+        PXI_EACH_OF (use, at->uses, at->n_uses) {
+            if (at == user || pxi_function_exposes (at, use))
+                add_foreign (in, use, user);
+        }
+        PXI_EACH_OF (link, at->links, at == user || !at->has_loop ? at->n_links : 0) {
+            if (link->is_call && (link->to->sets & (INSIDE | VISITED)) == INSIDE) {
+                link->to->sets |= VISITED;
+                in->pending[n++] = link->to;
+            }
+        }
+    }
+}
+
+/* Such a function reports a variable, whoever calls it. */
+static bool is_getter (const search *in, const pxi_function *function)
+{
+    PXI_EACH_OF (use, function->uses, function->n_uses) {
+        if (use->access & PXI_ACCESS_WRITE)
+            return false;
+    }
+    return function->n_uses && in->body && function->object == in->body->object;
+}
+
+/* Regions come first, because only the first user of an accessor is found. */
+static void find_foreign_uses (search *in)
+{
+    PXI_EACH_OF (at, in->functions->all, in->functions->n) {
+        PXI_EACH_OF (use, at->uses, at->sets & SUPPORT ? at->n_uses : 0)
+            add_foreign (in, use, NULL);
+    }
+    PXI_EACH_OF (at, in->functions->all, in->functions->n) {
+        if ((at->sets & (INSIDE | IN_REGION)) == IN_REGION)
+            add_user (in, at);
+    }
+    PXI_EACH_OF (at, in->functions->all, in->functions->n) {
+        if (!(at->sets & (INSIDE | IN_REGION)) && ((at->sets & OUTSIDE) || is_getter (in, at)))
+            add_user (in, at);
+    }
+}
+
+static bool is_stored_inside (const search *in, pxi_extent bytes)
+{
+    PXI_EACH_OF (at, in->functions->all, in->functions->n) {
+        PXI_EACH_OF (use, at->uses, at->sets & CALLED ? at->n_uses : 0) {
+            if (use->access == PXI_ACCESS_WRITE && use->bytes.begin <= bytes.begin &&
+                use->bytes.end >= bytes.end)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Return a function outside the loop that depends on a use by an item, or on which that use depends; NULL = none. */
+static const pxi_function *find_partner (const search *in, const pxi_function *function,
+                                         const pxi_storage_use *use)
+{
+    const pxi_function *partner = NULL;
+    bool is_read = false;
+    PXI_EACH_OF (at, in->foreign, in->n_foreign) {
+        const uint8_t access = overlap (at->use->bytes, use->bytes) ? at->use->access : 0;
+        if (access && !at->user)
+            return NULL;
+        if (!access || (at->user == function && !pxi_function_exposes (function, at->use)))
+            continue;
+        is_read |= access & PXI_ACCESS_READ;
+        if (!partner && (((access & PXI_ACCESS_READ) && (use->access & PXI_ACCESS_WRITE)) ||
+                         ((access & PXI_ACCESS_WRITE) && (use->access & PXI_ACCESS_READ))))
+            partner = at->user;
+    }
+    /* A variable that only some items set, and that is read afterwards, is a result. */
+    return partner && is_stored_inside (in, use->bytes) &&
+                   pxi_function_sets_first (in->body, use->bytes, is_read)
+               ? NULL
+               : partner;
+}
+
+/* ---- traps ------------------------------------------------------------------------------------ */
+
+static void add_trap (search *in, const pxi_trap *trap)
+{
+    in->lacks_memory |= !PXI_ARRAY_APPEND (in->traps->all, in->traps->n, *trap);
+}
+
+/* The scope of a variable in a function can be much longer than its name. */
+static void set_name (pxi_trap *trap, const char *symbol)
+{
+    char name[PXI_SYMBOL_SIZE];
+    pxi_symbol_plain (symbol, false, name, sizeof name);
+    const char *colon = strrchr (name, ':');
+    pxi_format (trap->name, sizeof trap->name, "%s", colon ? colon + 1 : name);
+}
+
+static void add_traps_of (search *in, const pxi_function *function)
+{
+    pxi_traps *to = in->traps;
+    to->shares_work |= function->shares_work && (function->sets & CALLED);
+    PXI_EACH_OF (at, function->traps, function->n_traps) {
+        add_trap (in, &(pxi_trap){at->at, .kind = at->kind});
+        to->needs_openmp |= at->kind == PXI_TRAP_NUMBER;
+    }
+    uintptr_t last = 0;
+    PXI_EACH_OF (use, function->uses, function->n_uses) {
+        const pxi_function *partner = use->at != last ? find_partner (in, function, use) : NULL;
+        if (!partner)
+            continue;
+        pxi_trap trap = {last = use->at, PXI_TRAP_VARIABLE, .user = partner->at};
+        if (use->name)
+            set_name (&trap, use->name);
+        add_trap (in, &trap);
+        to->needs_openmp |= !(partner->sets & OUTSIDE) || (partner->sets & IN_REGION);
+    }
+}
+
+/* Items that call through pointers may reach any function. */
+static bool find (const pxi_functions *functions, pxi_traps *traps)
+{
+    search in = {functions, pxi_function_at (functions, traps->body),
+                 (pxi_function **)calloc (functions->n + 1, sizeof (pxi_function *)),
+                 .traps = traps};
+    if (!in.pending)
+        return false;
+    find_sets (&in);
+    find_foreign_uses (&in);
+    bool reaches_all = !in.body;
+    PXI_EACH_OF (at, functions->all, functions->n)
+        reaches_all |= (at->sets & INSIDE) && (at->has_computed_call || at->is_unread);
+    PXI_EACH_OF (at, functions->all, functions->n) {
+        if (!(at->sets & (SUPPORT | STARTS)) && (reaches_all || (at->sets & INSIDE)))
+            add_traps_of (&in, at);
+    }
+    traps->needs_openmp |= in.body && in.body->is_unread;
+    free (in.foreign);
+    free ((void *)in.pending);
+    return !in.lacks_memory;
+}
+
+/* With the lock. Take the files of a loop, and keep them read. */
+static pxi_traps *add_traps (pxi_traps_cache *cache, pxi_functions **files, uintptr_t body)
+{
+    if (!cache->functions || cache->functions->files != (*files)->files) {
+        pxi_functions_free (&cache->functions);
+        if (!pxi_functions_read (*files))
+            return NULL;
+        cache->functions = *files;
+        *files = NULL;
+    }
+    pxi_traps *traps = malloc (sizeof *traps);
+    if (!traps)
+        return NULL;
+    *traps = (pxi_traps){cache->first, body, .files = cache->functions->files};
+    if (find (cache->functions, traps))
+        return cache->first = traps;
+    free (traps->all);
+    free (traps);
+    return NULL;
+}
+
+static pxi_traps *known_traps (const pxi_traps_cache *cache, uintptr_t body)
+{
+    pxi_traps *found = cache->first;
+    while (found && found->body != body)
+        found = found->next;
+    return found;
+}
+
+/* The files are listed without the lock, since that takes the one of the dynamic linker. */
+const pxi_traps *pxi_traps_find (pxi_traps_cache *cache, void (*code) (void))
+{
+    const uintptr_t body = (uintptr_t)code;
+    const uint64_t n_loads = pxi_loads_count ();
+    pthread_mutex_lock (&cache->lock);
+    pxi_traps *found = known_traps (cache, body);
+    const bool is_current = found && found->n_loads == n_loads;
+    pthread_mutex_unlock (&cache->lock);
+    pxi_functions *files = is_current ? NULL : pxi_functions_new (body);
+    if (!files)
+        return is_current ? found : NULL;
+    pthread_mutex_lock (&cache->lock);
+    if (!found || found->files != files->files)
+        found = add_traps (cache, &files, body);
+    if (found)
+        found->n_loads = n_loads;
+    pthread_mutex_unlock (&cache->lock);
+    pxi_functions_free (&files);
+    return found;
+}

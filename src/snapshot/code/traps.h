@@ -1,0 +1,51 @@
+/* Finds the instructions with which the items of a loop may depend on their thread, or on each other. A sandbox puts a
+ * breakpoint on each of them (sandbox/traps.c), so an instruction that no item executes costs nothing. Any thread. */
+#ifndef PXI_SNAPSHOT_CODE_TRAPS_H
+#define PXI_SNAPSHOT_CODE_TRAPS_H
+
+#include <pthread.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+typedef enum pxi_trap_kind {
+    PXI_TRAP_VARIABLE, /* uses a thread-local variable that it shares with code outside the loop */
+    PXI_TRAP_NUMBER,   /* calls omp_get_thread_num () */
+    PXI_TRAP_LOCK,
+    PXI_TRAP_UNLOCK,
+    PXI_TRAP_EXCHANGE, /* may take a spin lock, whose release is an ordinary store */
+} pxi_trap_kind;
+
+enum { PXI_TRAP_NAME_SIZE = 80 };
+
+typedef struct pxi_trap {
+    uintptr_t at;
+    pxi_trap_kind kind;
+    /* For PXI_TRAP_VARIABLE. */
+    uintptr_t user;                /* a function outside the loop */
+    char name[PXI_TRAP_NAME_SIZE]; /* "" = the file has none */
+} pxi_trap;
+
+typedef struct pxi_traps {
+    struct pxi_traps *next;
+    uintptr_t body;
+    uint64_t files;   /* signature of those that were read */
+    uint64_t n_loads; /* pxi_loads_count () when that was last confirmed */
+    pxi_trap *all;
+    size_t n;
+    bool needs_openmp; /* the items are right only in the threads of OpenMP's team */
+    bool shares_work;  /* they have a directive that would bind to that team, such as "omp for" */
+} pxi_traps;
+
+/* The findings in the program's code. Initialize the lock, and set the rest to zeros. */
+typedef struct pxi_traps_cache {
+    pthread_mutex_t lock;
+    struct pxi_functions *functions; /* that were read last */
+    pxi_traps *first;
+} pxi_traps_cache;
+
+/* Return the traps of the loop with this px_loop.code. They last as long as the process. The first call reads all the
+ * program's code. NULL = out of memory. */
+const pxi_traps *pxi_traps_find (pxi_traps_cache *cache, void (*code) (void));
+
+#endif

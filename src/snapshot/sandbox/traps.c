@@ -1,0 +1,222 @@
+/* Acts on the instructions that code/traps.h has found. Each gets a breakpoint once its page is mapped.
+ *
+ * An item that depends on its thread stops. So does one that reads the outputs of other items while it holds a lock,
+ * because it would not see their changes. For that time, the pages with such outputs are inaccessible. Any other access
+ * to these pages is executed as a single step. That is slow, so locks that are taken very often are only sampled. */
+#include "snapshot/sandbox/state.h"
+
+#if defined(__x86_64__) /* other architectures have no snapshots: see absent.c */
+
+#include <string.h>
+
+enum { BREAKPOINT = 0xcc, TRAP_FLAG = 0x100 };
+/* A step takes about 10 us. Locks are watched for the first steps of a sandbox, and then for 5 % of its time. */
+enum { STEPS_FREE = 256, NS_PER_STEP = 200000, ROWS_PER_STEP = 1024 };
+enum { LOCK_STEPS_MAX = 8192, EXCHANGE_STEPS_MAX = 256 }; /* for one critical section */
+
+typedef struct breakpoint {
+    const pxi_trap *trap;
+    uintptr_t at;
+    bool is_set, is_lock;
+    uint8_t code; /* that it replaces */
+} breakpoint;
+
+/* ---- breakpoints ------------------------------------------------------------------------------ */
+
+static void set (breakpoint *one, bool is_set)
+{
+    if (one->is_set == is_set)
+        return;
+    if (is_set)
+        one->code = *(const uint8_t *)one->at;
+    pxi_sandbox_overwrite (one->at, is_set ? &(uint8_t){BREAKPOINT} : &one->code, 1);
+    one->is_set = is_set;
+}
+
+static bool has_time (void)
+{
+    const int64_t age_ns = pxi_sandbox_clock_ns (CLOCK_MONOTONIC) - SANDBOX->began_ns;
+    return SANDBOX->locks.n_steps < STEPS_FREE + (uint64_t)age_ns / NS_PER_STEP;
+}
+
+void pxi_traps_update (void)
+{
+    locks *self = &SANDBOX->locks;
+    if (self->is_stepping || self->is_updating ||
+        SANDBOX->breakpoints.end == SANDBOX->breakpoints.begin)
+        return;
+    const bool watches_locks = self->has_outputs && (self->depth || has_time ());
+    self->is_updating = true;
+    EACH_IN (breakpoint, at, &SANDBOX->breakpoints)
+        set (at, (!at->is_lock || watches_locks) && pxi_pager_is_mapped (at->at));
+    self->is_updating = false;
+}
+
+static bool has_outputs (void)
+{
+    for (const pxi_loop *loop = SANDBOX->loop; loop; loop = loop->outer) {
+        PXI_EACH_MEMORY (at, &loop->def) {
+            if (at->kind != PX_MEMORY_SCRATCH)
+                return true;
+        }
+    }
+    return false;
+}
+
+void pxi_traps_start (void)
+{
+    const pxi_snapshot_plan *plan = SANDBOX->plan;
+    SANDBOX->locks.is_updating = true;
+    for (size_t i = 0; i < plan->n_traps; i++) {
+        const pxi_trap *trap = &plan->traps[i];
+        const breakpoint one = {trap, trap->at, .is_lock = trap->kind >= PXI_TRAP_LOCK};
+        *(breakpoint *)pxi_sandbox_grow (&SANDBOX->breakpoints, sizeof one) = one;
+    }
+    SANDBOX->locks.has_outputs = plan->n_traps && has_outputs ();
+    SANDBOX->locks.is_updating = false;
+    pxi_traps_update ();
+}
+
+/* ---- outputs ---------------------------------------------------------------------------------- */
+
+typedef void output_fn (pxi_extent bytes, void *context);
+
+/* Visit the outputs of all items of the loop, and of the loops around it. */
+static void each_output (output_fn *visit, void *context)
+{
+    uint64_t n_rows = 0;
+    pxi_extent row;
+    for (const pxi_loop *loop = SANDBOX->loop; loop; loop = loop->outer) {
+        PXI_EACH_MEMORY (at, &loop->def) {
+            if (at->kind == PX_MEMORY_ANYWHERE)
+                visit (pxi_memory_array (at), context);
+            for (pxi_rows rows = pxi_rows_of (at, loop->def.begin, loop->def.end);
+                 pxi_rows_next (&rows, &row); n_rows++)
+                visit (row, context);
+        }
+    }
+    SANDBOX->locks.n_steps += n_rows / ROWS_PER_STEP;
+}
+
+static void select_pages (pxi_extent bytes, void *unused)
+{
+    pxi_pager_select (bytes, true);
+}
+
+/* The whole pages of the chunk's rows are nobody else's. */
+static void select_foreign_pages (void)
+{
+    each_output (select_pages, NULL);
+    EACH_IN (const declared_row, row, &SANDBOX->rows)
+        pxi_pager_select ((pxi_extent){PXI_PAGE_OF (row->bytes.begin + PXI_PAGE - 1),
+                                       PXI_PAGE_OF (row->bytes.end)},
+                          false);
+}
+
+static void clear_if_within (pxi_extent bytes, void *address_p)
+{
+    uintptr_t *address = address_p;
+    if (*address >= bytes.begin && *address < bytes.end)
+        *address = 0;
+}
+
+static bool is_foreign (uintptr_t address)
+{
+    EACH_IN (const declared_row, row, &SANDBOX->rows) {
+        if (address >= row->bytes.begin && address < row->bytes.end)
+            return false;
+    }
+    each_output (clear_if_within, &address);
+    return !address;
+}
+
+/* ---- critical sections ------------------------------------------------------------------------ */
+
+static void hide (bool is_hidden)
+{
+    if (SANDBOX->locks.is_hidden != is_hidden)
+        pxi_pager_hide (is_hidden);
+    SANDBOX->locks.is_hidden = is_hidden;
+}
+
+void pxi_traps_end_section (void)
+{
+    SANDBOX->locks.depth = 0;
+    hide (false);
+}
+
+static void begin_step (ucontext_t *context)
+{
+    locks *self = &SANDBOX->locks;
+    self->is_stepping = true;
+    if (++self->n_steps > self->last_step)
+        self->depth = 0;
+    context->uc_mcontext.gregs[REG_EFL] |= TRAP_FLAG;
+}
+
+static void end_step (ucontext_t *context)
+{
+    context->uc_mcontext.gregs[REG_EFL] &= ~(greg_t)TRAP_FLAG;
+    SANDBOX->locks.is_stepping = false;
+    pxi_traps_update ();
+    hide (SANDBOX->locks.depth > 0);
+}
+
+/* The release of a spin lock is not seen, so its section ends only with its steps or its item. */
+static void count_lock (pxi_trap_kind kind)
+{
+    sandbox *all = SANDBOX;
+    locks *self = &all->locks;
+    if (kind == PXI_TRAP_UNLOCK || all->item == all->item_end) {
+        self->depth -= self->depth > 0;
+        return;
+    }
+    if (self->selected != all->chunk.begin + 1)
+        select_foreign_pages ();
+    self->selected = all->chunk.begin + 1;
+    if (!self->depth++)
+        self->last_step =
+            self->n_steps + (kind == PXI_TRAP_LOCK ? LOCK_STEPS_MAX : EXCHANGE_STEPS_MAX);
+}
+
+static bool meet_breakpoint (ucontext_t *context)
+{
+    greg_t *next = &context->uc_mcontext.gregs[REG_RIP];
+    EACH_IN (breakpoint, at, &SANDBOX->breakpoints) {
+        if (!at->is_set || at->at + 1 != (uintptr_t)*next)
+            continue;
+        --*next;
+        hide (false);
+        if (!at->is_lock) {
+            pxi_stop stop = {PXI_STOP_THREAD, at->trap->kind, .address = at->trap->user};
+            memcpy (stop.path, at->trap->name, sizeof at->trap->name);
+            pxi_sandbox_stop (&stop, context);
+        }
+        SANDBOX->locks.is_stepping = true;
+        count_lock (at->trap->kind);
+        set (at, false);
+        begin_step (context);
+        return true;
+    }
+    return false;
+}
+
+bool pxi_traps_handle (int signal, const siginfo_t *info, bool is_write, ucontext_t *context)
+{
+    locks *self = &SANDBOX->locks;
+    const uintptr_t address = (uintptr_t)info->si_addr;
+    if (signal == SIGTRAP && self->is_stepping && info->si_code == TRAP_TRACE) {
+        end_step (context);
+        return true;
+    }
+    if (signal != SIGSEGV || !self->is_hidden)
+        return signal == SIGTRAP && meet_breakpoint (context);
+    hide (false);
+    self->is_stepping = true;
+    if (!is_write && address && is_foreign (address))
+        pxi_sandbox_stop (&(pxi_stop){.kind = PXI_STOP_LOCKED, .address = address}, context);
+    begin_step (context);
+    return true;
+}
+
+#endif

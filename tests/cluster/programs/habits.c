@@ -1,0 +1,538 @@
+/* Loops that were ported from OpenMP with their habits, in a program that has kept its other regions. Each argument
+ * names a case. For each, the program prints "NAME: right" or "NAME: wrong", and how many items ran remotely. */
+#include <omp.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <peerexec/peerexec.h>
+
+#define APART __attribute__ ((noinline))
+
+enum { N = 16, LENGTH = 64, THREADS_MAX = 64 };
+static long results[N];
+static pid_t hosts[N];
+
+#define RUN(body, context)                                                                         \
+    (px_parallel_for (0, N, body, context, PX_WRITES (results), PX_WRITES (hosts)) == PX_OK)
+
+static void work (size_t i)
+{
+    usleep (2000);
+    hosts[i] = getpid ();
+}
+
+static bool are_multiples (long factor)
+{
+    for (long i = 0; i < N; i++) {
+        if (results[i] != factor * i)
+            return false;
+    }
+    return true;
+}
+
+/* ---- thread numbers --------------------------------------------------------------------------- */
+
+static void use_numbered_buffer (size_t i, void *buffers)
+{
+    volatile long *buffer = (long *)buffers + omp_get_thread_num ();
+    *buffer = (long)i;
+    work (i);
+    results[i] = omp_get_thread_num () < omp_get_max_threads () ? *buffer : -1;
+}
+
+APART static bool numbered_buffers (void)
+{
+    long buffers[THREADS_MAX];
+    return RUN (use_numbered_buffer, buffers) && are_multiples (1);
+}
+
+/* The child has none of the threads that its parent's runtime has started. */
+APART static bool numbers_after_fork (void)
+{
+    int status = 1;
+    const pid_t child = numbered_buffers () ? fork () : -1;
+    if (!child)
+        _exit (!numbered_buffers ());
+    return waitpid (child, &status, 0) == child && !status;
+}
+
+APART static bool numbers_in_region (void)
+{
+    bool is_right = false;
+#pragma omp parallel
+#pragma omp single
+    is_right = numbered_buffers ();
+    return is_right;
+}
+
+static void add_up (size_t i, void *unused)
+{
+    results[i] = 0;
+#pragma omp for
+    for (int k = 0; k < 3; k++)
+        results[i] += (long)i;
+    work (i);
+}
+
+APART static bool orphaned_directive (void)
+{
+    return RUN (add_up, NULL) && are_multiples (3);
+}
+
+/* ---- variables that code outside the loop uses ------------------------------------------------ */
+
+static long hits, best, winner, histogram[LENGTH], factor;
+#pragma omp threadprivate(hits, best, winner, histogram, factor)
+
+static void count (size_t i, void *unused)
+{
+    work (i);
+    hits += 5;
+}
+
+APART static bool total (void)
+{
+    long sum = 0;
+    const bool has_run = RUN (count, NULL);
+#pragma omp parallel reduction(+ : sum)
+    sum += hits;
+    return has_run && sum == 5 * N;
+}
+
+static void keep_best (size_t i, void *unused)
+{
+    work (i);
+    if ((long)i > best)
+        best = (long)i;
+}
+
+APART static bool maximum (void)
+{
+    long most = 0;
+    const bool has_run = RUN (keep_best, NULL);
+#pragma omp parallel reduction(max : most)
+    most = best;
+    return has_run && most == N - 1;
+}
+
+static void search (size_t i, void *unused)
+{
+    work (i);
+    if (i == N - 2)
+        winner = (long)i;
+}
+
+APART static bool rare_store (void)
+{
+    long sum = 0;
+    const bool has_run = RUN (search, NULL);
+#pragma omp parallel reduction(+ : sum)
+    sum += winner;
+    return has_run && sum == N - 2;
+}
+
+static void count_in_bin (size_t i, void *unused)
+{
+    work (i);
+    histogram[(long)i * 3 % LENGTH]++;
+}
+
+APART static bool array (void)
+{
+    long sum = 0;
+    const bool has_run = RUN (count_in_bin, NULL);
+#pragma omp parallel reduction(+ : sum)
+    for (int k = 0; k < LENGTH; k++)
+        sum += histogram[k];
+    return has_run && sum == N;
+}
+
+APART static long *own_count (void)
+{
+    static _Thread_local long n;
+    return &n;
+}
+
+static void count_by_accessor (size_t i, void *unused)
+{
+    work (i);
+    ++*own_count ();
+}
+
+APART static bool accessor (void)
+{
+    long sum = 0;
+    const bool has_run = RUN (count_by_accessor, NULL);
+#pragma omp parallel reduction(+ : sum)
+    sum += *own_count ();
+    return has_run && sum == N;
+}
+
+static _Thread_local long called_back;
+
+static void call_back (void)
+{
+    called_back++;
+}
+
+static void count_by_pointer (size_t i, void *function_p)
+{
+    work (i);
+    (*(void (**) (void))function_p) ();
+}
+
+APART static bool pointer (void)
+{
+    long sum = 0;
+    void (*function) (void) = call_back;
+    const bool has_run = RUN (count_by_pointer, (void *)&function);
+#pragma omp parallel reduction(+ : sum)
+    sum += called_back;
+    return has_run && sum == N;
+}
+
+static _Thread_local long is_ready, lazy_sum;
+
+static void count_lazily (size_t i, void *unused)
+{
+    if (!is_ready) {
+        lazy_sum = 0;
+        is_ready = 1;
+    }
+    work (i);
+    lazy_sum += 2;
+}
+
+APART static bool lazy_total (void)
+{
+    long sum = 0;
+    const bool has_run = RUN (count_lazily, NULL);
+#pragma omp parallel reduction(+ : sum)
+    sum += lazy_sum;
+    return has_run && sum == 2 * N;
+}
+
+static void multiply (size_t i, void *unused)
+{
+    work (i);
+    results[i] = factor * (long)i;
+}
+
+APART static bool setting (void)
+{
+    factor = 7;
+#pragma omp parallel copyin(factor)
+    usleep (1);
+    return RUN (multiply, NULL) && are_multiples (7);
+}
+
+static pthread_key_t key;
+
+static void multiply_by_key (size_t i, void *unused)
+{
+    work (i);
+    results[i] = (long)pthread_getspecific (key) * (long)i;
+}
+
+APART static bool specific (void)
+{
+    pthread_key_create (&key, NULL);
+#pragma omp parallel
+    pthread_setspecific (key, (void *)9);
+    return RUN (multiply_by_key, NULL) && are_multiples (9);
+}
+
+/* ---- variables that only items depend on ------------------------------------------------------ */
+
+static _Thread_local long scale;
+
+APART static long scaled (size_t i)
+{
+    return scale * (long)i;
+}
+
+static void copy_in (size_t i, void *callers_scale)
+{
+    scale = *(const long *)callers_scale;
+    work (i);
+    results[i] = scaled (i);
+}
+
+APART static bool overwritten (void)
+{
+    scale = getpid () > 0 ? 3 : 0;
+    usleep (1);
+    long copy = scale;
+    return RUN (copy_in, &copy) && are_multiples (3);
+}
+
+APART static long sum_in_buffer (size_t i)
+{
+    static _Thread_local volatile long *buffer;
+    long sum = 0;
+    if (!buffer)
+        buffer = malloc (LENGTH * sizeof *buffer);
+    for (int k = 0; k < LENGTH; k++)
+        buffer[k] = (long)i;
+    for (int k = 0; k < LENGTH; k++)
+        sum += buffer[k];
+    return sum;
+}
+
+static void use_buffer (size_t i, void *unused)
+{
+    work (i);
+    results[i] = sum_in_buffer (i);
+}
+
+APART static bool buffer_also_used_serially (void)
+{
+    return RUN (use_buffer, NULL) && are_multiples (sum_in_buffer (1));
+}
+
+static _Thread_local volatile long cells[LENGTH];
+
+static void use_cells (size_t i, void *unused)
+{
+    work (i);
+    cells[i] = (long)i;
+    results[i] = cells[i];
+}
+
+static void use_cells_again (size_t i, void *unused)
+{
+    work (i);
+    cells[i] = results[i];
+    results[i] += cells[i];
+}
+
+APART static bool buffer_of_two_loops (void)
+{
+    return RUN (use_cells, NULL) && RUN (use_cells_again, NULL) && are_multiples (2);
+}
+
+static void draw (size_t i, void *unused)
+{
+    static _Thread_local unsigned by_number, by_handle;
+    by_number = by_number ? by_number : (unsigned)syscall (SYS_gettid);
+    by_handle = by_handle ? by_handle : (unsigned)pthread_self ();
+    work (i);
+    results[i] = i % 2 ? rand_r (&by_number) : rand_r (&by_handle);
+}
+
+APART static bool seeded_by_thread (void)
+{
+    long first[N];
+    bool is_right = RUN (draw, NULL);
+    memcpy (first, results, sizeof first);
+    is_right &= RUN (draw, NULL);
+    for (int i = 0; i < N * N; i++)
+        is_right &= first[i / N] != results[i % N];
+    return is_right;
+}
+
+/* ---- locks ------------------------------------------------------------------------------------ */
+
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+static atomic_flag spin_lock = ATOMIC_FLAG_INIT;
+
+static void take_next_number (size_t i)
+{
+    long last = 0;
+    for (int k = 0; k < N; k++)
+        last = results[k] > last ? results[k] : last;
+    results[i] = last + 1;
+}
+
+static void number_under_lock (size_t i, void *kind)
+{
+    work (i);
+    if (*(const char *)kind == 'm') {
+        pthread_mutex_lock (&mutex);
+        take_next_number (i);
+        pthread_mutex_unlock (&mutex);
+    } else if (*(const char *)kind == 's') {
+        while (atomic_flag_test_and_set (&spin_lock))
+            continue;
+        take_next_number (i);
+        atomic_flag_clear (&spin_lock);
+    } else {
+#pragma omp critical
+        take_next_number (i);
+    }
+}
+
+static bool are_numbered (void)
+{
+    long sum = 0;
+    for (int i = 0; i < N; i++)
+        sum += results[i];
+    return sum == N * (N + 1) / 2;
+}
+
+APART static bool reads_under_mutex (void)
+{
+    return RUN (number_under_lock, &(char){'m'}) && are_numbered ();
+}
+
+APART static bool reads_under_spin_lock (void)
+{
+    return RUN (number_under_lock, &(char){'s'}) && are_numbered ();
+}
+
+APART static bool reads_in_critical (void)
+{
+    return RUN (number_under_lock, &(char){'c'}) && are_numbered ();
+}
+
+APART static bool reads_anywhere (void)
+{
+    return px_parallel_for (0, N, number_under_lock, &(char){'m'}, PX_WRITES_ANYWHERE (results, N),
+                            PX_WRITES (hosts)) == PX_OK &&
+           are_numbered ();
+}
+
+/* Even items change their element, and read one that no item changes. */
+static void lock_often (size_t i, void *unused)
+{
+    work (i);
+    for (size_t k = 0; i % 2 == 0 && k < 1000 * i; k++) {
+        pthread_mutex_lock (&mutex);
+        results[i]++;
+        pthread_mutex_unlock (&mutex);
+    }
+    if (i % 2 == 0)
+        results[i] += results[i + 1] - 1000 * ((long)i + 1);
+}
+
+APART static bool locks_own_output (void)
+{
+    for (int i = 1; i < N; i += 2)
+        results[i] = 1000L * i;
+    return RUN (lock_often, NULL) && are_multiples (1000);
+}
+
+/* ---- flags ------------------------------------------------------------------------------------ */
+
+typedef struct solver {
+    char name[300];
+    atomic_int must_stop;
+    atomic_long *shared; /* counts the items that end on this host */
+    pid_t process;
+} solver;
+
+static solver *signalled;
+
+static void on_alarm (int signal)
+{
+    signalled->must_stop = 1;
+}
+
+static void *stop_later (void *context)
+{
+    usleep (1200000);
+    ((solver *)context)->must_stop = 1;
+    return NULL;
+}
+
+static void search_until_flag (size_t i, void *context)
+{
+    const solver *of = context;
+    for (volatile long n = 0; !of->must_stop; n++)
+        usleep (1000);
+    work (i);
+    results[i] = (long)i;
+}
+
+APART static bool flag_of_handler (void)
+{
+    signalled = calloc (1, sizeof *signalled);
+    signal (SIGALRM, on_alarm);
+    alarm (2);
+    return RUN (search_until_flag, signalled) && are_multiples (1);
+}
+
+APART static bool flag_of_thread (void)
+{
+    solver own = {.name = ""};
+    pthread_t thread;
+    return !pthread_create (&thread, NULL, stop_later, &own) && RUN (search_until_flag, &own) &&
+           !pthread_join (thread, NULL) && are_multiples (1);
+}
+
+/* Only a trial of an item has the flag of this host, and another process id. */
+static void search_with_effects (size_t i, void *context)
+{
+    const solver *of = context;
+    for (volatile long n = 0; !of->must_stop; n++)
+        usleep (1000);
+    if (getpid () != of->process && i % 2 == 0)
+        puts ("an effect of a trial");
+    fflush (stdout);
+    ++*of->shared;
+}
+
+APART static bool trials_have_no_effect (void)
+{
+    solver own = {.shared = mmap (NULL, sizeof (long), PROT_READ | PROT_WRITE,
+                                  MAP_SHARED | MAP_ANONYMOUS, -1, 0),
+                  .process = getpid ()};
+    pthread_t thread;
+    return !pthread_create (&thread, NULL, stop_later, &own) && RUN (search_with_effects, &own) &&
+           !pthread_join (thread, NULL) && *own.shared == N;
+}
+
+static void wait_until (size_t i, void *end)
+{
+    while (omp_get_wtime () < *(const double *)end)
+        usleep (1000);
+    work (i);
+    results[i] = (long)i;
+}
+
+APART static bool deadline (void)
+{
+    return RUN (wait_until, &(double){omp_get_wtime () + 2}) && are_multiples (1);
+}
+
+/* ---- the program ------------------------------------------------------------------------------ */
+
+#define CASE(function) (!strcmp (name, #function) && function ())
+
+static bool run (const char *name)
+{
+    return CASE (numbered_buffers) || CASE (numbers_after_fork) || CASE (numbers_in_region) ||
+           CASE (orphaned_directive) || CASE (total) || CASE (maximum) || CASE (rare_store) ||
+           CASE (array) || CASE (accessor) || CASE (pointer) || CASE (lazy_total) ||
+           CASE (setting) || CASE (specific) || CASE (overwritten) ||
+           CASE (buffer_also_used_serially) || CASE (buffer_of_two_loops) ||
+           CASE (seeded_by_thread) || CASE (reads_under_mutex) || CASE (reads_under_spin_lock) ||
+           CASE (reads_in_critical) || CASE (reads_anywhere) || CASE (locks_own_output) ||
+           CASE (flag_of_handler) || CASE (flag_of_thread) || CASE (trials_have_no_effect) ||
+           CASE (deadline);
+}
+
+int main (int argc, char **argv)
+{
+    px_start (&argc, &argv);
+    for (int i = 1; i < argc; i++) {
+        int n_remote = 0;
+        memset (results, 0, sizeof results);
+        memset (hosts, 0, sizeof hosts);
+        const bool is_right = run (argv[i]);
+        for (int k = 0; k < N; k++)
+            n_remote += hosts[k] && hosts[k] != getpid ();
+        printf ("%s: %s %d\n", argv[i], is_right ? "right" : "wrong", n_remote);
+        fflush (stdout);
+    }
+    return 0;
+}
