@@ -16,12 +16,13 @@
 
 #include "base/number.h"
 
-const pxi_cgroup_files pxi_cgroup_own = {"/proc/self/cgroup", "/proc/self/mountinfo"};
+const pxi_cgroup_files pxi_cgroup_own = {"/proc/self/cgroup", "/proc/self/mountinfo", "/proc"};
 
 typedef struct group {
     char path[PATH_MAX];
-    size_t top;   /* bytes of `path` that name the folder where the tree is mounted */
-    bool unified; /* version 2 */
+    size_t top;       /* bytes of `path` that name the folder where the tree is mounted */
+    bool unified;     /* version 2 */
+    const char *proc; /* as in pxi_cgroup_files */
 } group;
 
 /* ---- finding the group ----------------------------------------------------------------------- */
@@ -115,6 +116,7 @@ static bool find (const pxi_cgroup_files *files, const char *controller, group *
         !read_mount (files->mounts, controller, &mounted))
         return false;
     found->unified = !controller;
+    found->proc = files->proc;
     found->top = strlen (mounted.point);
     return snprintf (found->path, sizeof found->path, "%s%s", mounted.point,
                      below (path, mounted.root)) < (int)sizeof found->path;
@@ -132,10 +134,10 @@ static bool go_up (group *at)
 
 /* ---- reading it ------------------------------------------------------------------------------ */
 
-static FILE *open_in (const group *at, const char *name)
+static FILE *open_in (const char *directory, const char *name)
 {
     char path[PATH_MAX + 32];
-    snprintf (path, sizeof path, "%s/%s", at->path, name);
+    snprintf (path, sizeof path, "%s/%s", directory, name);
     return fopen (path, "re");
 }
 
@@ -152,7 +154,7 @@ static uint64_t parse_number (const char **text)
 static void read_numbers (const group *at, const char *name, uint64_t numbers[2])
 {
     char line[64];
-    FILE *file = open_in (at, name);
+    FILE *file = open_in (at->path, name);
     const char *text = file && fgets (line, sizeof line, file) ? line : "";
     numbers[0] = parse_number (&text);
     numbers[1] = parse_number (&text);
@@ -200,21 +202,55 @@ uint32_t pxi_cgroup_processors (const pxi_cgroup_files *files)
     return permille == UINT64_MAX ? UINT32_MAX : (uint32_t)((permille + 999) / 1000);
 }
 
-/* Return the number in a line such as "oom_kill 3", or `n` if there is no such line. */
-static uint64_t read_named (const group *at, const char *file_name, const char *name, uint64_t n)
+/* Return the sum of the numbers in those lines that start with a word of the list `names`, such as "oom_kill 3", or
+ * `absent` if there is no such line. `column` is 1 for the first number after the name. */
+static uint64_t sum_named (const char *directory, const char *file_name, const char *names,
+                           int column, uint64_t absent)
 {
     char line[128];
-    size_t size = strlen (name);
-    FILE *file = open_in (at, file_name);
+    uint64_t sum = 0;
+    bool is_found = false;
+    FILE *file = open_in (directory, file_name);
     while (file && fgets (line, sizeof line, file)) {
-        if (strncmp (line, name, size) == 0 && line[size] == ' ') {
-            n = parse_number (&(const char *){line + size});
-            break;
-        }
+        char *rest = line;
+        const char *name = strsep (&rest, " "), *numbers = rest;
+        if (!numbers || !lists (names, name))
+            continue;
+        for (int i = 1; i < column; i++)
+            parse_number (&numbers);
+        sum += parse_number (&numbers);
+        is_found = true;
     }
     if (file)
         fclose (file);
-    return n;
+    return is_found ? sum : absent;
+}
+
+static uint64_t meminfo_bytes (const char *proc, const char *names, uint64_t absent)
+{
+    return sum_named (proc, "meminfo", names, 1, absent >> 10) << 10;
+}
+
+/* Version 1 reports only the sum of a group's kernel memory, which includes its page tables. So count what must be
+ * reclaimable even if all other kernel memory of the host belongs to this group. */
+static uint64_t reclaimable_kernel_memory (const group *at)
+{
+    const uint64_t all = read_number (at, "memory.kmem.usage_in_bytes");
+    if (!all)
+        return 0;
+    const uint64_t pinned =
+        meminfo_bytes (at->proc, "SUnreclaim:,KernelStack:,PageTables:,Percpu:", 0);
+    return all > pinned ? pxi_min (all - pinned, meminfo_bytes (at->proc, "SReclaimable:", 0)) : 0;
+}
+
+/* Return the bytes of cached file pages, directory entries and inodes, which the kernel frees on demand. */
+static uint64_t reclaimable_in (const group *at)
+{
+    if (at->unified)
+        return sum_named (at->path, "memory.stat", "inactive_file,active_file,slab_reclaimable", 1,
+                          0);
+    return sum_named (at->path, "memory.stat", "total_inactive_file,total_active_file", 1, 0) +
+           reclaimable_kernel_memory (at);
 }
 
 static uint64_t memory_in (const group *at)
@@ -231,12 +267,9 @@ static uint64_t memory_left_in (const group *at)
     most = high && high < most ? high : most;
     if (most == UINT64_MAX)
         return most;
-    uint64_t used = read_number (at, at->unified ? "memory.current" : "memory.usage_in_bytes");
-    const uint64_t cache =
-        read_named (at, "memory.stat", at->unified ? "inactive_file" : "total_inactive_file", 0) +
-        read_named (at, "memory.stat", at->unified ? "active_file" : "total_active_file", 0);
-    used -= cache < used ? cache : used;
-    return most > used ? most - used : 0;
+    const uint64_t used =
+        read_number (at, at->unified ? "memory.current" : "memory.usage_in_bytes");
+    return pxi_above (most, pxi_above (used, reclaimable_in (at)));
 }
 
 static uint64_t least_of (const pxi_cgroup_files *files, uint64_t (*read) (const group *at))
@@ -261,10 +294,29 @@ uint64_t pxi_cgroup_memory_left (const pxi_cgroup_files *files)
     return least_of (files, memory_left_in);
 }
 
+/* MemAvailable omits the cache of ZFS (ARC), which shrinks on demand down to its minimum size. */
+uint64_t pxi_memory_available_in (const char *proc)
+{
+    static const char arcstats[] = "spl/kstat/zfs/arcstats"; /* name, type, value */
+    const uint64_t available = meminfo_bytes (proc, "MemAvailable:", UINT64_MAX);
+    const uint64_t size = sum_named (proc, arcstats, "size", 2, 0);
+    if (!size)
+        return available;
+    const uint64_t cache = pxi_above (size, sum_named (proc, arcstats, "c_min", 2, size));
+    /* A cache that exceeds the used memory is the host's, and meminfo describes a container, as with LXCFS. */
+    const uint64_t used = pxi_above (meminfo_bytes (proc, "MemTotal:", 0), available);
+    return cache <= used ? available + cache : available;
+}
+
 uint64_t pxi_memory_available (void)
 {
-    return read_named (&(group){.path = "/proc"}, "meminfo", "MemAvailable:", UINT64_MAX >> 10)
-           << 10;
+    return pxi_memory_available_in (pxi_cgroup_own.proc);
+}
+
+uint64_t pxi_memory_total (void)
+{
+    return pxi_min (meminfo_bytes (pxi_cgroup_own.proc, "MemTotal:", UINT64_MAX),
+                    pxi_cgroup_memory (&pxi_cgroup_own));
 }
 
 uint64_t pxi_memory_left (void)
@@ -276,8 +328,8 @@ uint64_t pxi_cgroup_out_of_memory (const pxi_cgroup_files *files)
 {
     group at;
     if (find (files, "memory", &at))
-        return read_named (&at, "memory.oom_control", "oom_kill", 0);
-    return find (files, NULL, &at) ? read_named (&at, "memory.events", "oom_kill", 0) : 0;
+        return sum_named (at.path, "memory.oom_control", "oom_kill", 1, 0);
+    return find (files, NULL, &at) ? sum_named (at.path, "memory.events", "oom_kill", 1, 0) : 0;
 }
 
 /* ---- processors ------------------------------------------------------------------------------ */

@@ -16,6 +16,7 @@
 #include <malloc.h>
 #include <stdio.h>
 
+#include "base/cgroup.h"
 #include "base/clock.h"
 #include "base/number.h"
 #include "exec/fiber.h"

@@ -299,12 +299,6 @@ void pxi_stacks_free (pxi_stacks *stacks, pxi_stack *stack)
     atomic_fetch_sub (&stacks->n, 1);
 }
 
-uint64_t pxi_memory_total (void)
-{
-    uint64_t total = read_bytes ("/proc/meminfo", "MemTotal:");
-    return least (total ? total : NO_LIMIT, pxi_cgroup_memory (&pxi_cgroup_own));
-}
-
 uint64_t pxi_memory_used (void)
 {
     char text[FILE_SIZE];

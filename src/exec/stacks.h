@@ -31,8 +31,6 @@ void pxi_stacks_fini (pxi_stacks *stacks);
 /* NULL = no further stack can be had now. Any thread. */
 pxi_stack *pxi_stacks_new (pxi_stacks *stacks);
 void pxi_stacks_free (pxi_stacks *stacks, pxi_stack *stack);
-/* Return the bytes of memory that this process may have: the host's, or the limit of its control group. */
-uint64_t pxi_memory_total (void);
 /* Return the bytes of memory that this process has filled, including swap and without files; 0 = unknown. */
 uint64_t pxi_memory_used (void);
 /* Have pages that are about to be used there at once: one call costs less than a fault for each. */

@@ -129,6 +129,51 @@ static const struct {
       0},
      3100,
      9000},
+    {{"2, full of cached directory entries and inodes",
+      "0::/a\n",
+      MOUNTED_2,
+      {{"a/memory.max", "9000\n"},
+       {"a/memory.current", "8900\n"},
+       {"a/memory.stat", "file 30\nkernel 7500\ninactive_file 10\nactive_file 20\n"
+                         "slab_reclaimable 7000\nslab_unreclaimable 400\nslab 7400\n"}},
+      UINT32_MAX,
+      0},
+     7130,
+     9000},
+    {{"1, with more kernel memory than the host cannot reclaim",
+      "7:memory:/a\n",
+      MOUNTED_MEMORY_1,
+      {{"a/memory.limit_in_bytes", "102400\n"},
+       {"a/memory.usage_in_bytes", "102400\n"},
+       {"a/memory.kmem.usage_in_bytes", "81920\n"},
+       {"meminfo", "SReclaimable: 500 kB\nSUnreclaim: 8 kB\nKernelStack: 4 kB\nPageTables: 2 kB\n"
+                   "Percpu: 1 kB\n"}},
+      UINT32_MAX,
+      0},
+     65 << 10,
+     102400},
+    {{"1, with kernel memory that may be page tables",
+      "7:memory:/a\n",
+      MOUNTED_MEMORY_1,
+      {{"a/memory.limit_in_bytes", "102400\n"},
+       {"a/memory.usage_in_bytes", "102000\n"},
+       {"a/memory.kmem.usage_in_bytes", "81920\n"},
+       {"meminfo", "SReclaimable: 500 kB\nPageTables: 90 kB\n"}},
+      UINT32_MAX,
+      0},
+     400,
+     102400},
+    {{"1, with kernel memory that is no cache, such as the buffers of pipes",
+      "7:memory:/a\n",
+      MOUNTED_MEMORY_1,
+      {{"a/memory.limit_in_bytes", "102400\n"},
+       {"a/memory.usage_in_bytes", "102400\n"},
+       {"a/memory.kmem.usage_in_bytes", "81920\n"},
+       {"meminfo", "SReclaimable: 3 kB\nSUnreclaim: 8 kB\n"}},
+      UINT32_MAX,
+      0},
+     3 << 10,
+     102400},
 };
 
 static void write_file (const char *folder, const char *name, const char *text)
@@ -145,9 +190,16 @@ static void write_file (const char *folder, const char *name, const char *text)
     fclose (file);
 }
 
+static void remove_folder (const char *folder)
+{
+    char command[64];
+    snprintf (command, sizeof command, "rm -r %s", folder);
+    cr_assert_eq (system (command), 0);
+}
+
 static void look_at (const host *at, uint64_t memory_left, uint64_t memory)
 {
-    char folder[] = "/tmp/px-cgroup-XXXXXX", groups[64], mounts[64], command[64];
+    char folder[] = "/tmp/px-cgroup-XXXXXX", groups[64], mounts[64];
     cr_assert_not_null (mkdtemp (folder));
     write_file (folder, "groups", at->groups);
     write_file (folder, "mounts", at->mounts);
@@ -155,14 +207,13 @@ static void look_at (const host *at, uint64_t memory_left, uint64_t memory)
         write_file (folder, at->files[i].path, at->files[i].text);
     snprintf (groups, sizeof groups, "%s/groups", folder);
     snprintf (mounts, sizeof mounts, "%s/mounts", folder);
-    const pxi_cgroup_files files = {groups, mounts};
+    const pxi_cgroup_files files = {groups, mounts, folder};
     cr_expect_eq (pxi_cgroup_processors (&files), at->processors, "%s: %u", at->name,
                   pxi_cgroup_processors (&files));
     cr_expect_eq (pxi_cgroup_out_of_memory (&files), at->kills, "%s", at->name);
     cr_expect_eq (pxi_cgroup_memory_left (&files), memory_left, "%s", at->name);
     cr_expect_eq (pxi_cgroup_memory (&files), memory, "%s", at->name);
-    snprintf (command, sizeof command, "rm -r %s", folder);
-    cr_assert_eq (system (command), 0);
+    remove_folder (folder);
 }
 
 Test (cgroup, limits_are_read_of_both_versions)
@@ -171,8 +222,36 @@ Test (cgroup, limits_are_read_of_both_versions)
         look_at (&hosts[i], UINT64_MAX, UINT64_MAX);
     for (size_t i = 0; i < sizeof small / sizeof *small; i++)
         look_at (&small[i].host, small[i].left, small[i].most);
-    const pxi_cgroup_files none = {"/nowhere", "/nowhere"};
+    const pxi_cgroup_files none = {"/nowhere", "/nowhere", "/nowhere"};
     cr_assert_eq (pxi_cgroup_processors (&none), UINT32_MAX);
+}
+
+#define ARCSTATS(size)                                                                             \
+    "13 1 0x01 147 39984 5 6\nname   type data\nc   4    7\nc_min    4    102400\nc_max   4   9\n" \
+    "size    4    " size "\ndata_size    4    11\n"
+
+Test (cgroup, the_cache_of_zfs_is_available_above_its_minimum)
+{
+    static const char meminfo[] = "MemTotal:  1000 kB\nMemFree:  10 kB\nMemAvailable:  50 kB\n";
+    static const struct {
+        const char *name, *meminfo, *arcstats;
+        uint64_t kib;
+    } cases[] = {
+        {"no ZFS", meminfo, NULL, 50},
+        {"a large cache", meminfo, ARCSTATS ("819200"), 750},
+        {"a cache below its minimum", meminfo, ARCSTATS ("51200"), 50},
+        {"a container that is smaller than its host's cache", meminfo, ARCSTATS ("8192000"), 50},
+        {"an unknown amount", "MemTotal:  1000 kB\n", ARCSTATS ("819200"), UINT64_MAX >> 10},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char folder[] = "/tmp/px-cgroup-XXXXXX";
+        cr_assert_not_null (mkdtemp (folder));
+        write_file (folder, "meminfo", cases[i].meminfo);
+        if (cases[i].arcstats)
+            write_file (folder, "spl/kstat/zfs/arcstats", cases[i].arcstats);
+        cr_expect_eq (pxi_memory_available_in (folder), cases[i].kib << 10, "%s", cases[i].name);
+        remove_folder (folder);
+    }
 }
 
 Test (cgroup, processors_are_at_least_one_and_at_most_those_of_the_host)

@@ -1,5 +1,4 @@
 /* Reads /proc and the control group. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -11,30 +10,13 @@
 
 #define SPAN_NS (5 * PXI_SECOND) /* least time between two readings that are compared */
 
-static void read_host (pxi_memory_usage *usage)
-{
-    char line[128];
-    unsigned long long kib;
-    FILE *file = fopen ("/proc/meminfo", "re");
-    while (file && fgets (line, sizeof line, file) && !usage->available_bytes) {
-        if (sscanf (line, "MemTotal: %llu", &kib) == 1)
-            usage->total_bytes = kib << 10;
-        if (sscanf (line, "MemAvailable: %llu", &kib) == 1)
-            usage->available_bytes = kib << 10;
-    }
-    if (file)
-        fclose (file);
-}
-
 pxi_memory_usage pxi_usage_memory (const pid_t *executors, uint32_t n)
 {
+    const uint64_t total = pxi_memory_total ();
     pxi_memory_usage usage = {0};
+    if (total < INT64_MAX)
+        usage = (pxi_memory_usage){.total_bytes = total, .available_bytes = pxi_memory_left ()};
     pxi_descendants *below = n ? malloc (sizeof *below) : NULL;
-    read_host (&usage);
-    uint64_t most = pxi_cgroup_memory (&pxi_cgroup_own),
-             left = pxi_cgroup_memory_left (&pxi_cgroup_own);
-    usage.total_bytes = most < usage.total_bytes ? most : usage.total_bytes;
-    usage.available_bytes = left < usage.available_bytes ? left : usage.available_bytes;
     for (uint32_t i = 0; i < n; i++) {
         usage.jobs_bytes += pxi_capacity_resident_bytes (executors[i]);
         if (below)
