@@ -219,6 +219,9 @@ typedef struct px_loop {
                          size_t size);
     /* Since 0.7. The approximate bytes of a partial total; 0 = few, or unknown. */
     size_t total_size;
+    /* Since 0.8. Why items may not run in several threads of a process, and what to do; NULL = they may. The first such
+     * loop prints this text as a warning. An inner loop of px_nest_loops () uses the threads of its outer loop. */
+    const char *why_one_thread;
 } px_loop;
 
 /* From this px_loop.total_size on, a loop runs its items in an order that needs few partial totals at once. */

@@ -93,12 +93,26 @@ static bool set_up (const px_peer *peer, const px_loop *loop)
     return loops != NULL;
 }
 
+/* Return how many of `slots` local threads the loop may use. Other hosts run one item at a time in each process. */
+static uint32_t threads_for (const px_loop *loop, uint32_t slots)
+{
+    static atomic_bool has_warned;
+    if (!PXI_HAS (loop, why_one_thread) || !loop->why_one_thread)
+        return slots;
+    const uint32_t n_threads = slots ? slots : (uint32_t)px_loop_slots () - 1;
+    if (n_threads > 1 && !has_warned && !atomic_exchange (&has_warned, true))
+        fprintf (stderr, "%s: loops use only one thread on this host, because %s\n",
+                 program_invocation_name, loop->why_one_thread);
+    return 1;
+}
+
 /* The author of a task has not agreed to send memory, so its loops use only the slots that its job leaves idle. */
 static px_err run_in_task (const px_loop *loop, void **total)
 {
     const pxi_task_threads task = pxi_pool_task_threads ();
-    const pxi_loop_hosts hosts = {
-        .slots = task.cpus ? task.cpus : task.slots, .nests = true, .task = task};
+    const pxi_loop_hosts hosts = {.slots = threads_for (loop, task.cpus ? task.cpus : task.slots),
+                                  .nests = true,
+                                  .task = task};
     if (task.stack_size > pxi_item_stack_size ()) {
         pthread_mutex_lock (&setup_lock);
         pxi_item_stack_raise (task.stack_size, hosts.slots);
@@ -116,6 +130,7 @@ static px_err run_with_peer (const px_loop *loop, void **total)
     if (!set_up (peer, loop))
         return PX_ENOMEM;
     pxi_loop_hosts hosts = hosts_of (peer);
+    hosts.slots = threads_for (loop, hosts.slots);
     if (hosts.peer && pxi_plugin_is_loading (&n_loads)) {
         hosts.peer = NULL;
         if (pxi_agent_has_others (hosts.agent) != PXI_OTHERS_NONE &&

@@ -324,7 +324,7 @@ void run_loop (const located &first, int64_t last, Outputs outputs, const Run &r
                           nullptr,       Loop::pack,
                           unpack,        Loop::survey,
                           Loop::destroy, unpack_moved,
-                          total_size};
+                          total_size,    nullptr};
     void *total = nullptr;
     const px_err code = px_loop_run (&loop, &total);
     const std::unique_ptr<typename Loop::Part> owned (static_cast<typename Loop::Part *> (total));
