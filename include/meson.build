@@ -5,7 +5,7 @@ public_headers = files(
   'peerexec/task.h', 'peerexec/wait.h',
   'peerexec/branch.h', 'peerexec/catch.h', 'peerexec/cost.h', 'peerexec/data.h', 'peerexec/device.h', 'peerexec/errno.h',
   'peerexec/executor.h', 'peerexec/file.h', 'peerexec/job.h', 'peerexec/key.h', 'peerexec/module.h', 'peerexec/publish.h',
-  'peerexec/loop.h', 'peerexec/main.h', 'peerexec/report.h',
+  'peerexec/fortran.h', 'peerexec/loop.h', 'peerexec/main.h', 'peerexec/report.h',
   'peerexec/buffer.h', 'peerexec/kernel.h', 'peerexec/resources.h', 'peerexec/service.h', 'peerexec/spawn.h', 'peerexec/spawn_inline.h', 'peerexec/fork.h',
   'peerexec/stats.h', 'peerexec/talk.h', 'peerexec/typed.h', 'peerexec/typed_parts.h',
   'peerexec/typed_values.h', 'peerexec/verify.h', 'peerexec/version.h')

@@ -16,7 +16,8 @@
 ! Remote hosts run items in a snapshot of this process. loop.h and docs/guides/loops.md have the rules.
 module peerexec
     use, intrinsic :: iso_c_binding
-    use, intrinsic :: iso_fortran_env, only: error_unit, int32, int64, real32, real64
+    use, intrinsic :: iso_fortran_env, only: compiler_options, compiler_version, error_unit, int32, int64, &
+                                             real32, real64
     implicit none
     private
     public :: px_start, px_memory, px_writes, px_writes_anywhere, px_scratch, px_snapshot_exclude
@@ -26,14 +27,41 @@ module peerexec
 
     integer, parameter :: memory_end = 0, memory_rows = 1, memory_scratch = 4, memory_anywhere = 5 ! px_memory_kind
     integer, parameter :: by_sum = 1, by_min = 2, by_max = 3
-    integer, parameter :: of_int32 = 1, of_int64 = 2, of_real32 = 3, of_real64 = 4
-    integer, parameter :: totals_max = 8, alignment = 16
+    ! The type of a section plus 256 times the size of its elements.
+    integer, parameter :: of_int32 = 1 + 4 * 256, of_int64 = 1 + 8 * 256, of_real32 = 3 + 4 * 256, &
+                          of_real64 = 3 + 8 * 256, of_complex32 = 4 + 8 * 256, of_complex64 = 4 + 16 * 256
+    integer, parameter :: totals_max = 8, alignment = 16, rank_max = 15
+    integer, parameter :: scratch_runs_max = 512 ! the library compares each entry of a loop's list with each other one
+
+    character(*), parameter :: or_unknown = ', or gfortran has not set its strides: pass a contiguous array ' // &
+                                            'that is not polymorphic, and was not allocated by an assignment'
+
+    ! Threads would share the local variables that gfortran makes static. This file is compiled with the program, so its
+    ! own options tell whether there are any. Of an option and its negation, gfortran lists only the last one.
+    character(*), parameter :: options = ' ' // compiler_options () // ' '
+    logical, parameter :: saves_all = index (options, ' -fno-automatic ') > 0
+    logical, parameter :: implies_recursive = index (options, ' -fmax-stack-var-size=') == 0 .and. &
+                                              index (options, ' -fopenmp ') + index (options, ' -fopenacc ') > 0
+    logical, parameter :: saves_large = index (options, ' -frecursive ') == 0 .and. .not. implies_recursive
+    character(*), parameter :: advice = ': compile all Fortran files, including peerexec.f90, with -frecursive'
+    character(200, c_char), target :: why_all = 'threads would share the local variables that -fno-automatic ' // &
+                                                'makes static' // advice // ' instead' // c_null_char
+    character(200, c_char), target :: why_large = 'threads would share the large local arrays that gfortran ' // &
+                                                  'makes static' // advice // c_null_char
 
     type, bind(c) :: c_memory ! px_memory of loop.h
         integer(c_int64_t) :: kind = memory_end
         type(c_ptr) :: address = c_null_ptr
         integer(c_size_t) :: size = 0
         integer(c_int64_t) :: first = 0, last = 0
+    end type
+
+    type, bind(c) :: c_section ! px_fortran_section of fortran.h
+        integer(c_intptr_t) :: address
+        integer(c_size_t) :: element_size, run_size, slack
+        integer(c_int64_t) :: n_runs
+        integer(c_int32_t) :: rank, type, is_uncertain, is_like_copy
+        integer(c_int64_t) :: extents(rank_max), strides(rank_max)
     end type
 
     type, bind(c) :: c_loop ! px_loop of loop.h
@@ -48,6 +76,7 @@ module peerexec
                           unpack = c_null_funptr, survey = c_null_funptr, destroy = c_null_funptr, &
                           unpack_moved = c_null_funptr
         integer(c_size_t) :: total_size = 0
+        type(c_ptr) :: why_one_thread = c_null_ptr
     end type
 
     type, bind(c) :: c_packing ! px_packing of call.h
@@ -60,14 +89,14 @@ module peerexec
         private
         type(c_memory) :: memory
         logical :: has_lower = .false.
+        type(c_section) :: section                  ! only of scratch memory
     end type
 
     !> A total of a reduction. px_sum_of (), px_min_of () and px_max_of () create it.
     type :: px_total
         private
-        type(c_memory) :: memory
-        integer :: operation = 0, numbers = 0       ! 0 = the loop has a procedure that combines it
-        integer(c_size_t) :: offset = 0             ! in the block of all partial totals
+        type(c_section) :: section
+        integer :: operation = 0                    ! 0 = the loop has a procedure that combines it
     end type
 
     ! The context of a loop's callbacks.
@@ -78,7 +107,8 @@ module peerexec
         integer :: n_arguments = 0                  ! of the body, after the index
         type(c_funptr) :: combine = c_null_funptr
         integer :: n_totals = 0
-        type(px_total) :: totals(totals_max)
+        type(px_total), pointer :: totals(:) => null ()
+        integer(c_size_t) :: offsets(totals_max) = 0 ! of the totals in a block of partial totals
         integer(c_size_t) :: total_size = 0         ! in bytes, of all totals; 0 = the loop is no reduction
     end type
 
@@ -107,6 +137,19 @@ module peerexec
             import
             type(c_ptr), value :: total, part
         end subroutine
+        ! Two interfaces of c_find_section (). With bind(c), gfortran would convert the descriptor.
+        subroutine class_finder (variable, element_size, section)
+            import
+            class(*), target :: variable(..)
+            integer(c_size_t), value :: element_size
+            type(c_section), intent(out) :: section
+        end subroutine
+        subroutine number_finder (variable, element_size, section)
+            import
+            type(*), target :: variable(..)
+            integer(c_size_t), value :: element_size
+            type(c_section), intent(out) :: section
+        end subroutine
         type(c_ptr) function reserver (packing, is_broadcast, size) bind(c)
             import
             type(c_ptr), value :: packing
@@ -129,6 +172,11 @@ module peerexec
         !> If an outer item has a slot number, its inner items borrow it one at a time. loop.h has the rules.
         subroutine px_nest_loops () bind(c, name='px_nest_loops')
         end subroutine
+        subroutine c_find_section (descriptor, element_size, section) bind(c, name='px_fortran_find_section')
+            import
+            type(c_ptr), value :: descriptor, section
+            integer(c_size_t), value :: element_size
+        end subroutine
         subroutine c_start (argc, argv) bind(c, name='px_start')
             import
             type(c_ptr), value :: argc, argv
@@ -150,6 +198,11 @@ module peerexec
         type(c_ptr) function c_calloc (n, size) bind(c, name='calloc')
             import
             integer(c_size_t), value :: n, size
+        end function
+        type(c_ptr) function c_memcpy (to, from, size) bind(c, name='memcpy')
+            import
+            type(c_ptr), value :: to, from
+            integer(c_size_t), value :: size
         end function
         subroutine c_free (block) bind(c, name='free')
             import
@@ -184,6 +237,94 @@ contains
         error stop 1
     end subroutine
 
+    ! ---- sections -------------------------------------------------------------------------------
+
+    recursive type(c_ptr) function pointer_to (address)
+        integer(c_intptr_t), value :: address
+        pointer_to = transfer (address, c_null_ptr)
+    end function
+
+    ! Return the address of a run of a section. The first run has the index 0.
+    recursive type(c_ptr) function run_of (section, index)
+        type(c_section), intent(in) :: section
+        integer(int64), value :: index
+        integer(c_intptr_t) :: address
+        integer(int64) :: k
+        address = section%address
+        do k = 1, section%rank - 1
+            address = address + mod (index, section%extents(k)) * section%strides(k)
+            index = index / section%extents(k)
+        end do
+        if (section%rank > 0) address = address + index * section%strides(section%rank)
+        run_of = pointer_to (address)
+    end function
+
+    ! Find the elements of a variable of any type. `caller` names the public procedure in messages.
+    !
+    ! Only class(*) accepts a type with type-bound procedures. For a component such as bodies%x, gfortran then passes a
+    ! copy, or the address of the records, which gives an uncertain section.
+    recursive subroutine find_section (variable, caller, section)
+        class(*), target :: variable(..)
+        character(*), intent(in) :: caller
+        type(c_section), intent(out) :: section
+        procedure(class_finder), pointer :: find
+        call c_f_procpointer (c_funloc (c_find_section), find)
+        call find (variable, storage_size (variable, c_size_t) / 8, section)
+        if (section%n_runs > 0) return
+        if (size (variable, kind=int64) < 0) &
+            call fail (caller // ' cannot know the size of an assumed-size array: pass a section, as in a(:, 1:n)')
+        section = c_section (0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0)
+    end subroutine
+
+    ! gfortran 15 and 16 pass a copy of a component, and never copy it back. It looks like an array that starts at 0.
+    recursive subroutine refuse_copy (section, caller)
+        type(c_section), intent(in) :: section
+        character(*), intent(in) :: caller
+        type(c_section) :: probe
+        type(c_memory) :: records(2)
+        if (section%is_like_copy == 0) return
+        call find_section (records%last, caller, probe)
+        if (probe%is_like_copy /= 0) &
+            call fail (caller // ' cannot locate a component such as bodies%x, of which gfortran passes a copy: ' // &
+                       'pass a contiguous array. If it is one, and starts at index 0, pass it as a(:)')
+    end subroutine
+
+    recursive logical function has_gaps (section)
+        type(c_section), intent(in) :: section
+        has_gaps = section%n_runs > 1 .or. section%is_uncertain /= 0
+    end function
+
+    recursive integer(c_size_t) function numbers_of (section)
+        type(c_section), intent(in) :: section
+        numbers_of = section%type + 256 * section%element_size
+    end function
+
+    ! Declare all bytes between the ends of a section as elements that items may write. A remote change to a gap is then
+    ! validated and applied like one to the section, so other outputs can lie in the gaps, and no change is lost.
+    recursive type(c_memory) function hull_of (section) result (hull)
+        type(c_section), intent(in) :: section
+        integer(c_intptr_t) :: low, high, reach
+        integer(c_size_t) :: element_size
+        integer(int64) :: k
+        low = section%address
+        high = low + section%run_size + section%slack
+        element_size = common_divisor (section%element_size, section%slack)
+        do k = 1, section%rank
+            reach = (section%extents(k) - 1) * section%strides(k)
+            low = low + min (reach, 0_c_intptr_t)
+            high = high + max (reach, 0_c_intptr_t)
+            element_size = common_divisor (element_size, abs (section%strides(k)))
+        end do
+        hull = c_memory (memory_anywhere, pointer_to (low), element_size)
+        hull%last = (high - low) / max (element_size, 1_c_size_t)
+    end function
+
+    recursive integer(c_size_t) function common_divisor (a, b) result (divisor)
+        integer(c_size_t), value :: a, b
+        divisor = a
+        if (b /= 0) divisor = common_divisor (b, mod (a, b))
+    end function
+
     ! ---- outputs --------------------------------------------------------------------------------
 
     recursive integer(int64) function index_of (i)
@@ -199,54 +340,47 @@ contains
         end select
     end function
 
-    ! Describe all bytes of a variable. `caller` names the public procedure in messages.
-    recursive type(c_memory) function memory_of (variable, caller) result (memory)
-        type(*), target :: variable(..)
-        character(*), intent(in) :: caller
-        if (any (shape (variable, int64) < 0)) &
-            call fail (caller // ' cannot know the size of an assumed-size array: pass a section, as in a(:, 1:n)')
-        if (size (variable, kind=int64) == 0) return
-        if (.not. is_contiguous (variable)) &
-            call fail (caller // ' needs a contiguous array: pass the whole array, or a range of its last index')
-        memory%address = c_loc (variable)
-        memory%size = sizeof (variable)
-    end function
-
     !> Declare that item i writes the slice of `array` whose last index is i, such as array(i) or array(:, :, i).
     !> Fortran does not pass lower bounds, so `lower` gives that of the last index. Its default is the loop's first
-    !> index if the array has exactly one slice for each item, and else 1.
+    !> index if the array has exactly one slice for each item, and else 1. An array that is not contiguous is treated
+    !> as by px_writes_anywhere ().
     recursive type(px_memory) function px_writes (array, lower) result (output)
         class(*), target :: array(..)
         class(*), intent(in), optional :: lower
-        integer(int64) :: n_slices
+        type(c_section) :: section
+        integer(int64) :: n_slices, first
         if (rank (array) == 0) call fail ('px_writes () needs an array: use a reduction to compute a scalar')
-        output%memory = memory_of (array, 'px_writes ()')
+        call find_section (array, 'px_writes ()', section)
+        if (has_gaps (section)) then
+            output%memory = hull_of (section)
+            return
+        end if
         output%has_lower = present (lower)
+        first = 1
+        if (present (lower)) first = index_of (lower)
         n_slices = size (array, rank (array), int64)
-        output%memory%kind = memory_rows
-        output%memory%size = output%memory%size / max (n_slices, 1_int64)
-        output%memory%first = 1
-        if (present (lower)) output%memory%first = index_of (lower)
-        output%memory%last = output%memory%first + n_slices
+        output%memory = c_memory (memory_rows, pointer_to (section%address), &
+                                  section%run_size / max (n_slices, 1_int64), first, first + n_slices)
     end function
 
     !> Declare that items write different elements of `array`, in any pattern. An item may read only the elements that
     !> it changes, and those that no item writes.
     recursive type(px_memory) function px_writes_anywhere (array) result (output)
         class(*), target :: array(..)
-        output%memory = memory_of (array, 'px_writes_anywhere ()')
-        output%has_lower = .true.
-        output%memory%kind = memory_anywhere
-        output%memory%last = size (array, kind=int64)
-        output%memory%size = output%memory%size / max (output%memory%last, 1_int64)
+        type(c_section) :: section
+        call find_section (array, 'px_writes_anywhere ()', section)
+        output%memory = hull_of (section)
     end function
 
     !> Declare a scalar or an array that any item may change, such as statistics or a cache. Remote changes are
-    !> discarded, so no result may depend on them.
+    !> discarded, so no result may depend on them. A section with more than 512 contiguous parts is treated as by
+    !> px_writes_anywhere ().
     recursive type(px_memory) function px_scratch (variable) result (output)
         class(*), target :: variable(..)
-        output%memory = memory_of (variable, 'px_scratch ()')
+        call find_section (variable, 'px_scratch ()', output%section)
         output%memory%kind = memory_scratch
+        if (output%section%n_runs > scratch_runs_max .or. output%section%is_uncertain /= 0) &
+            output%memory = hull_of (output%section)
     end function
 
     !> Declare the memory of a loaded shared library, such as 'libfoo', as scratch in all later loops.
@@ -256,21 +390,23 @@ contains
             call fail ('px_scratch_library (): ' // trim (name) // ' is not loaded, or is the runtime of a language')
     end subroutine
 
-    !> Keep all pages that a variable touches out of later snapshots.
+    !> Keep all pages from the first to the last element of a variable out of later snapshots.
     recursive subroutine px_snapshot_exclude (variable)
         class(*), target :: variable(..)
-        type(c_memory) :: memory
-        memory = memory_of (variable, 'px_snapshot_exclude ()')
-        if (c_exclude (memory%address, memory%size) /= 0) call fail ('px_snapshot_exclude (): out of memory')
+        type(c_section) :: section
+        type(c_memory) :: hull
+        call find_section (variable, 'px_snapshot_exclude ()', section)
+        call refuse_copy (section, 'px_snapshot_exclude ()')
+        hull = hull_of (section)
+        if (c_exclude (hull%address, hull%last * hull%size) /= 0) call fail ('px_snapshot_exclude (): out of memory')
     end subroutine
 
     ! ---- the callbacks of px_loop ---------------------------------------------------------------
 
-    ! Return the address of one total in a block of partial totals.
-    recursive type(c_ptr) function part_of (block, total)
+    recursive type(c_ptr) function part_of (block, offset)
         type(c_ptr), value :: block
-        type(px_total), intent(in) :: total
-        part_of = transfer (transfer (block, 0_c_intptr_t) + total%offset, block)
+        integer(c_size_t), value :: offset
+        part_of = pointer_to (transfer (block, 0_c_intptr_t) + offset)
     end function
 
     recursive integer(c_int) function run_items (of, begin, end, total) bind(c, name='')
@@ -286,7 +422,7 @@ contains
         call c_f_pointer (of, loop)
         a = loop%context
         do i = 1, loop%n_totals
-            a(i) = part_of (total, loop%totals(i))
+            a(i) = part_of (total, loop%offsets(i))
         end do
         if (loop%n_arguments > 1) then
             call c_f_procpointer (loop%body, with_many)
@@ -315,58 +451,58 @@ contains
     recursive subroutine copy (to, from, size)
         type(c_ptr), value :: to, from
         integer(c_size_t), value :: size
-        integer(c_int8_t), pointer, contiguous :: new(:), old(:)
-        integer(c_size_t) :: i
-        call c_f_pointer (to, new, [size])
-        call c_f_pointer (from, old, [size])
-        do i = 1, size
-            new(i) = old(i)
-        end do
+        to = c_memcpy (to, from, size)
     end subroutine
 
     ! A partial sum starts as zeros, and any other partial total as a copy of the total.
     recursive type(c_ptr) function make_total (of) result (total) bind(c, name='')
         type(c_ptr), value :: of
         type(items), pointer :: loop
+        integer(int64) :: run
         integer :: k
         call c_f_pointer (of, loop)
         total = c_calloc (1_c_size_t, loop%total_size)
         do k = 1, merge (loop%n_totals, 0, c_associated (total))
-            associate (one => loop%totals(k))
-                if (one%operation /= by_sum) call copy (part_of (total, one), one%memory%address, one%memory%size)
+            associate (one => loop%totals(k)%section)
+                if (loop%totals(k)%operation == by_sum) cycle
+                do run = 0, one%n_runs - 1
+                    call copy (part_of (total, loop%offsets(k) + run * one%run_size), run_of (one, run), one%run_size)
+                end do
             end associate
         end do
     end function
 
-    recursive subroutine combine_numbers (of, total, part)
+    ! Combine `size` bytes. A complex sum is a sum of twice as many reals.
+    recursive subroutine combine_numbers (of, total, part, size)
         type(px_total), intent(in) :: of
         type(c_ptr), value :: total, part
+        integer(c_size_t), value :: size
         integer(int32), pointer :: i4(:), j4(:)
         integer(int64), pointer :: i8(:), j8(:)
         real(real32), pointer :: x4(:), y4(:)
         real(real64), pointer :: x8(:), y8(:)
-        select case (of%numbers)
+        select case (numbers_of (of%section))
         case (of_int32)
-            call c_f_pointer (total, i4, [of%memory%size / 4])
-            call c_f_pointer (part, j4, [of%memory%size / 4])
+            call c_f_pointer (total, i4, [size / 4])
+            call c_f_pointer (part, j4, [size / 4])
             if (of%operation == by_sum) i4 = i4 + j4
             if (of%operation == by_min) i4 = min (i4, j4)
             if (of%operation == by_max) i4 = max (i4, j4)
         case (of_int64)
-            call c_f_pointer (total, i8, [of%memory%size / 8])
-            call c_f_pointer (part, j8, [of%memory%size / 8])
+            call c_f_pointer (total, i8, [size / 8])
+            call c_f_pointer (part, j8, [size / 8])
             if (of%operation == by_sum) i8 = i8 + j8
             if (of%operation == by_min) i8 = min (i8, j8)
             if (of%operation == by_max) i8 = max (i8, j8)
-        case (of_real32)
-            call c_f_pointer (total, x4, [of%memory%size / 4])
-            call c_f_pointer (part, y4, [of%memory%size / 4])
+        case (of_real32, of_complex32)
+            call c_f_pointer (total, x4, [size / 4])
+            call c_f_pointer (part, y4, [size / 4])
             if (of%operation == by_sum) x4 = x4 + y4
             if (of%operation == by_min) x4 = min (x4, y4)
             if (of%operation == by_max) x4 = max (x4, y4)
-        case (of_real64)
-            call c_f_pointer (total, x8, [of%memory%size / 8])
-            call c_f_pointer (part, y8, [of%memory%size / 8])
+        case (of_real64, of_complex64)
+            call c_f_pointer (total, x8, [size / 8])
+            call c_f_pointer (part, y8, [size / 8])
             if (of%operation == by_sum) x8 = x8 + y8
             if (of%operation == by_min) x8 = min (x8, y8)
             if (of%operation == by_max) x8 = max (x8, y8)
@@ -384,7 +520,10 @@ contains
             call combine (total, part)
         else
             do k = 1, loop%n_totals
-                call combine_numbers (loop%totals(k), part_of (total, loop%totals(k)), part_of (part, loop%totals(k)))
+                associate (one => loop%totals(k), offset => loop%offsets(k))
+                    call combine_numbers (one, part_of (total, offset), part_of (part, offset), &
+                                          one%section%n_runs * one%section%run_size)
+                end associate
             end do
         end if
         combine_totals = 0
@@ -424,39 +563,62 @@ contains
 
     ! ---- loops ----------------------------------------------------------------------------------
 
-    ! Make the list for px_loop, in which the default lower bounds are resolved.
+    ! Make the list for px_loop. It has an entry for each run of scratch memory, and no default lower bounds.
     recursive subroutine list_memory (loop, outputs, list)
         type(c_loop), intent(in) :: loop
-        type(px_memory), intent(in), optional, target :: outputs(..)
+        type(px_memory), intent(in) :: outputs(:)
         type(c_memory), allocatable, intent(out) :: list(:)
-        type(c_memory) :: given
-        type(px_memory), pointer :: each(:)
-        integer :: i, n
+        integer(int64) :: i, n, run
+        allocate (list(1 + sum (merge (outputs%section%n_runs, 1_int64, outputs%memory%kind == memory_scratch))))
         n = 0
-        if (present (outputs)) n = size (outputs)
-        allocate (list(n + 1))
-        if (n == 0) return
-        given = memory_of (outputs, 'a list of outputs')
-        call c_f_pointer (given%address, each, [n])
-        do i = 1, n
-            list(i) = each(i)%memory
-            if (each(i)%has_lower .or. list(i)%last - list(i)%first /= loop%end - loop%begin) cycle
-            list(i)%first = loop%begin
-            list(i)%last = loop%end
+        do i = 1, size (outputs)
+            if (outputs(i)%memory%kind == memory_scratch) then
+                do run = 0, outputs(i)%section%n_runs - 1
+                    n = n + 1
+                    list(n) = c_memory (memory_scratch, run_of (outputs(i)%section, run), outputs(i)%section%run_size)
+                end do
+                cycle
+            end if
+            n = n + 1
+            list(n) = outputs(i)%memory
+            if (list(n)%kind /= memory_rows .or. outputs(i)%has_lower) cycle
+            if (list(n)%last - list(n)%first /= loop%end - loop%begin) cycle
+            list(n)%first = loop%begin
+            list(n)%last = loop%end
         end do
     end subroutine
 
-    ! Run a loop. A reduction adds its sums to their variables, and replaces the other totals.
+    ! Add the sums of a finished reduction to their variables, and replace the other totals.
+    recursive subroutine store_totals (of, block)
+        type(items), intent(in) :: of
+        type(c_ptr), value :: block
+        type(c_ptr) :: part
+        integer(int64) :: run
+        integer :: k
+        do k = 1, of%n_totals
+            associate (one => of%totals(k)%section)
+                do run = 0, one%n_runs - 1
+                    part = part_of (block, of%offsets(k) + run * one%run_size)
+                    if (of%totals(k)%operation == by_sum) then
+                        call combine_numbers (of%totals(k), run_of (one, run), part, one%run_size)
+                    else
+                        call copy (run_of (one, run), part, one%run_size)
+                    end if
+                end do
+            end associate
+        end do
+    end subroutine
+
     recursive subroutine run_loop (first, last, of, outputs, name)
         class(*), intent(in) :: first, last
         type(items), intent(in), target :: of
-        type(px_memory), intent(in), optional :: outputs(..)
+        type(px_memory), intent(in), optional, target :: outputs(..)
         character(*), intent(in), optional :: name
+        type(px_memory), pointer :: each(:)
         type(c_memory), allocatable, target :: list(:)
         character(128, c_char), target :: point
         type(c_loop) :: loop
         type(c_ptr) :: result
-        integer :: k
         point = 'parallel_do' // c_null_char
         if (present (name)) then
             if (name /= '') point = name(:min (len_trim (name), len (point) - 1)) // c_null_char
@@ -466,10 +628,16 @@ contains
         loop%code = of%body
         loop%begin = index_of (first)
         loop%end = index_of (last) + 1
-        call list_memory (loop, outputs, list)
-        loop%memory = c_loc (list)
+        if (present (outputs)) then
+            if (.not. is_contiguous (outputs)) call fail ('a list of outputs is not contiguous: put it into [ ]')
+            call c_f_pointer (c_loc (outputs), each, [size (outputs)])
+            call list_memory (loop, each, list)
+            loop%memory = c_loc (list)
+        end if
         loop%context = c_loc (of)
         loop%run = c_funloc (run_items)
+        if (saves_large) loop%why_one_thread = c_loc (why_large)
+        if (saves_all) loop%why_one_thread = c_loc (why_all)
         if (of%total_size > 0) then
             loop%make_total = c_funloc (make_total)
             loop%combine = c_funloc (combine_totals)
@@ -480,12 +648,7 @@ contains
         end if
         if (c_loop_run (loop, result) /= 0) call fail ('a parallel loop ran out of memory')
         if (.not. c_associated (result)) return
-        do k = 1, of%n_totals
-            associate (one => of%totals(k))
-                if (one%operation == by_sum) call combine_numbers (one, one%memory%address, part_of (result, one))
-                if (one%operation /= by_sum) call copy (one%memory%address, part_of (result, one), one%memory%size)
-            end associate
-        end do
+        call store_totals (of, result)
         call c_free (result)
     end subroutine
 
@@ -507,23 +670,38 @@ contains
         call run_loop (first, last, items (c_funloc (body)), outputs, name)
     end subroutine
 
+    recursive subroutine check_total (total, operation)
+        type(c_section), intent(in) :: total
+        integer, intent(in) :: operation
+        if (total%n_runs == 0) &
+            call fail ('the total of a reduction is empty, or an assumed-size array: pass a section, as in a(1:n)')
+        if (operation == 0 .or. any (numbers_of (total) == [of_int32, of_int64, of_real32, of_real64])) return
+        if (operation == by_sum .and. any (numbers_of (total) == [of_complex32, of_complex64])) return
+        call fail ('a sum, minimum or maximum needs numbers of 4 or 8 bytes: use px_parallel_reduce ()')
+    end subroutine
+
     ! Describe a body that takes partial totals, and then a context if there is one.
     recursive type(items) function items_of (body, totals, context) result (of)
         type(c_funptr), value :: body
-        type(px_total), intent(in) :: totals(:)
+        type(px_total), intent(in), target :: totals(:)
         class(*), optional, target :: context(..)
-        type(c_memory) :: memory
+        type(c_section) :: section
         integer :: k
         if (size (totals) > totals_max) call fail ('a reduction has more than 8 totals: put some into an array')
-        if (present (context)) memory = memory_of (context, 'a context')
-        of = items (body, context=memory%address, n_totals=size (totals))
+        of%body = body
+        of%totals => totals
+        of%n_totals = size (totals)
         of%n_arguments = size (totals) + merge (1, 0, present (context))
         do k = 1, size (totals)
-            if (totals(k)%memory%size == 0) call fail ('the total of a reduction is an empty array')
-            of%totals(k) = totals(k)
-            of%totals(k)%offset = (of%total_size + alignment - 1) / alignment * alignment
-            of%total_size = of%totals(k)%offset + totals(k)%memory%size
+            call check_total (totals(k)%section, totals(k)%operation)
+            of%offsets(k) = (of%total_size + alignment - 1) / alignment * alignment
+            of%total_size = of%offsets(k) + totals(k)%section%n_runs * totals(k)%section%run_size
         end do
+        if (.not. present (context)) return
+        call find_section (context, 'a context', section)
+        if (has_gaps (section)) &
+            call fail ('a context is not contiguous, as a(1, :) or the component bodies%x' // or_unknown)
+        of%context = pointer_to (section%address)
     end function
 
     !> Like px_parallel_for (), but call `body (i, context)`. `context` is any variable, usually of a derived type. The
@@ -539,44 +717,55 @@ contains
 
     ! ---- reductions -----------------------------------------------------------------------------
 
-    recursive logical function has_type (total, example)
-        class(*), intent(in) :: total(..), example
-        has_type = same_type_as (total, example)
-    end function
+    recursive subroutine refuse_uncertain (section, caller)
+        type(c_section), intent(in) :: section
+        character(*), intent(in) :: caller
+        if (section%is_uncertain /= 0) &
+            call fail (caller // ' cannot locate a component such as bodies%x' // or_unknown)
+    end subroutine
 
-    ! A complex sum is a sum of twice as many reals.
-    recursive type(px_total) function total_of (total, operation) result (of)
+    ! A bind(c) function would get the address of a component. But for one of an allocatable array, gfortran 12 to 16
+    ! then add the component's offset to the address in the caller's own descriptor, which corrupts that array.
+    recursive subroutine locate_total (total, operation, caller, of)
         class(*), target :: total(..)
         integer, value :: operation
-        of = px_total (memory_of (total, 'a reduction'), operation)
-        if (has_type (total, 0_int32)) of%numbers = of_int32
-        if (has_type (total, 0_int64)) of%numbers = of_int64
-        if (has_type (total, 0.0_real32)) of%numbers = of_real32
-        if (has_type (total, 0.0_real64)) of%numbers = of_real64
-        if (operation == by_sum) then
-            if (has_type (total, (0.0_real32, 0.0_real32))) of%numbers = of_real32
-            if (has_type (total, (0.0_real64, 0.0_real64))) of%numbers = of_real64
-        end if
-        if (of%numbers == 0) &
-            call fail ('a sum, minimum or maximum needs numbers of 4 or 8 bytes: use px_parallel_reduce ()')
+        character(*), intent(in) :: caller
+        type(px_total), intent(out) :: of
+        call find_section (total, caller, of%section)
+        call refuse_copy (of%section, caller)
+        call refuse_uncertain (of%section, caller)
+        of%operation = operation
+    end subroutine
+
+    ! Describe the type(*) argument of a procedure that runs the loop. gfortran copies a component into that argument
+    ! and back. Version 12 also defines all its strides, so a pointer to a component is certain.
+    recursive type(px_total) function total_of (total, operation) result (of)
+        type(*), target :: total(..)
+        integer, value :: operation
+        logical, parameter :: has_strides = index (compiler_version (), 'version 12.') > 0
+        procedure(number_finder), pointer :: find
+        call c_f_procpointer (c_funloc (c_find_section), find)
+        call find (total, 0_c_size_t, of%section)
+        if (.not. has_strides) call refuse_uncertain (of%section, 'a reduction')
+        of%operation = operation
     end function
 
     !> Declare a total as for px_parallel_sum (). Since 0.7.
     recursive type(px_total) function px_sum_of (total)
         class(*), intent(inout), target :: total(..)
-        px_sum_of = total_of (total, by_sum)
+        call locate_total (total, by_sum, 'px_sum_of ()', px_sum_of)
     end function
 
     !> Declare a total as for px_parallel_min (). Since 0.7.
     recursive type(px_total) function px_min_of (total)
         class(*), intent(inout), target :: total(..)
-        px_min_of = total_of (total, by_min)
+        call locate_total (total, by_min, 'px_min_of ()', px_min_of)
     end function
 
     !> Declare a total as for px_parallel_max (). Since 0.7.
     recursive type(px_total) function px_max_of (total)
         class(*), intent(inout), target :: total(..)
-        px_max_of = total_of (total, by_max)
+        call locate_total (total, by_max, 'px_max_of ()', px_max_of)
     end function
 
     !> Reduce up to eight totals in one loop. With `[px_sum_of (energy), px_max_of (error)]`, the loop calls
@@ -584,7 +773,7 @@ contains
     recursive subroutine reduce_several (first, last, body, totals, outputs, name, context)
         class(*), intent(in) :: first, last
         external :: body
-        type(px_total), intent(in) :: totals(:)
+        type(px_total), intent(in), target :: totals(:)
         type(px_memory), intent(in), optional :: outputs(..)
         character(*), intent(in), optional :: name
         class(*), optional, target :: context(..)
@@ -598,33 +787,33 @@ contains
     recursive subroutine px_parallel_sum (first, last, body, total, outputs, name, context)
         class(*), intent(in) :: first, last
         external :: body
-        class(*), intent(inout), target :: total(..)
+        type(*), intent(inout), target :: total(..)
         type(px_memory), intent(in), optional :: outputs(..)
         character(*), intent(in), optional :: name
         class(*), optional, target :: context(..)
-        call reduce_several (first, last, body, [px_sum_of (total)], outputs, name, context)
+        call reduce_several (first, last, body, [total_of (total, by_sum)], outputs, name, context)
     end subroutine
 
     !> Like px_parallel_sum (), for the minimum of `total` and all items. `body (i, part)` lowers a partial minimum.
     recursive subroutine px_parallel_min (first, last, body, total, outputs, name, context)
         class(*), intent(in) :: first, last
         external :: body
-        class(*), intent(inout), target :: total(..)
+        type(*), intent(inout), target :: total(..)
         type(px_memory), intent(in), optional :: outputs(..)
         character(*), intent(in), optional :: name
         class(*), optional, target :: context(..)
-        call reduce_several (first, last, body, [px_min_of (total)], outputs, name, context)
+        call reduce_several (first, last, body, [total_of (total, by_min)], outputs, name, context)
     end subroutine
 
     !> Like px_parallel_sum (), for the maximum of `total` and all items. `body (i, part)` raises a partial maximum.
     recursive subroutine px_parallel_max (first, last, body, total, outputs, name, context)
         class(*), intent(in) :: first, last
         external :: body
-        class(*), intent(inout), target :: total(..)
+        type(*), intent(inout), target :: total(..)
         type(px_memory), intent(in), optional :: outputs(..)
         character(*), intent(in), optional :: name
         class(*), optional, target :: context(..)
-        call reduce_several (first, last, body, [px_max_of (total)], outputs, name, context)
+        call reduce_several (first, last, body, [total_of (total, by_max)], outputs, name, context)
     end subroutine
 
     !> Like px_parallel_sum (), for any associative operation. `combine (a, b)` adds the partial total b, whose items
@@ -637,8 +826,10 @@ contains
         type(px_memory), intent(in), optional :: outputs(..)
         character(*), intent(in), optional :: name
         class(*), optional, target :: context(..)
+        type(px_total), target :: totals(1)
         type(items) :: of
-        of = items_of (c_funloc (body), [px_total (memory_of (total, 'a reduction'))], context)
+        call locate_total (total, 0, 'px_parallel_reduce ()', totals(1))
+        of = items_of (c_funloc (body), totals, context)
         of%combine = c_funloc (combine)
         call run_loop (first, last, of, outputs, name)
     end subroutine

@@ -12,6 +12,12 @@ from harness import ENVIRONMENT, run, workers
 SOURCE = pathlib.Path(__file__).resolve().parents[3]
 ITEMS = 12
 PURE = ['arrays', 'triangle', 'bounds', 'numbers', 'custom']
+SECTIONS = ['sections', 'single_totals', 'several_totals', 'custom_section', 'reshaped', 'scratch']
+MODULE = SOURCE / 'include/peerexec/peerexec.f90'
+
+
+def library(build):
+    return f'-L{build}/src', f'-Wl,-rpath,{build}/src', '-lpeerexec'
 
 
 @pytest.fixture(scope='module')
@@ -20,14 +26,20 @@ def programs(build, tmp_path_factory):
     if not shutil.which('gfortran'):
         pytest.skip('gfortran is not installed')
     directory = tmp_path_factory.mktemp('fortran')
-    linked = 'peerexec.o', f'-L{build}/src', f'-Wl,-rpath,{build}/src', '-lpeerexec'
-    for words in (('-Wall', '-Wextra', '-Werror', '-fPIC', '-c', SOURCE / 'include/peerexec/peerexec.f90'),
+    linked = 'peerexec.o', *library(build)
+    for words in (('-Wall', '-Wextra', '-Werror', '-fPIC', '-c', MODULE),
+                  ('-o', 'sections', SOURCE / 'tests/cluster/programs/sections.f90', *linked),
                   ('-o', 'loops', SOURCE / 'tests/cluster/programs/loops.f90', *linked),
                   ('-shared', '-fPIC', '-o', 'library.so', SOURCE / 'tests/cluster/programs/library.f90', *linked),
                   ('-o', 'potential', SOURCE / 'examples/potential.f90', *linked)):
-        done = run('gfortran', '-O2', *words, cwd=directory, timeout_s=240)
+        done = run('gfortran', '-O2', '-frecursive', *words, cwd=directory, timeout_s=240)
         assert done.returncode == 0, done.stderr
     return directory
+
+
+@pytest.fixture(scope='module')
+def major(programs):
+    return int(run('gfortran', '-dumpversion').stdout.split('.')[0])
 
 
 @pytest.fixture
@@ -62,11 +74,68 @@ def test_the_state_of_the_fortran_runtime_keeps_a_loop_local(programs, elsewhere
     assert done.stderr.count("the loop 'effects' continues on this host only") == 1, done.stderr
 
 
-@pytest.mark.parametrize('name, message', [
-    ('strided', 'needs a contiguous array'), ('scalar', 'needs an array'), ('logical', 'needs numbers')])
+@pytest.mark.parametrize('name, message', [('scalar', 'needs an array'), ('logical', 'needs numbers')])
 def test_a_mistake_ends_the_program_with_advice(programs, name, message):
     done = run(programs / 'loops', name, '--px-cluster', 'none')
     assert done.returncode == 1 and message in done.stderr, done.stderr
+
+
+@pytest.mark.parametrize('name', SECTIONS)
+def test_sections_and_components_work_on_threads_and_on_a_peerd(programs, elsewhere, name):
+    for options, n_remote in ((('--px-cluster', 'none', '--px-slots', 3), 0), (elsewhere, ITEMS)):
+        done = run(programs / 'sections', name, *options)
+        assert (done.returncode, done.stdout) == (0, f'remote {n_remote}\n'), done.stderr
+        assert 'the loop' not in done.stderr
+
+
+def test_outputs_that_are_components_are_right(programs, major, elsewhere):
+    """Later versions of gfortran pass a copy, so the items change undeclared memory."""
+    done = run(programs / 'sections', 'components', *elsewhere)
+    assert done.returncode == 0, done.stderr
+    assert done.stdout == f'remote {ITEMS}\n' or (major > 12 and "changes the variable 'sections::" in done.stderr)
+
+
+@pytest.mark.parametrize('name', ['gap_of_output', 'gap_of_component', 'gap_of_section', 'gap_of_wide'])
+def test_a_change_between_the_declared_elements_is_not_lost(programs, elsewhere, name):
+    done = run(programs / 'sections', name, *elsewhere)
+    assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.parametrize('name', ['excluded', 'excluded_component'])
+def test_excluded_elements_are_not_sent(programs, major, elsewhere, name):
+    done = run(programs / 'sections', name, *elsewhere)
+    if name == 'excluded_component' and major > 12 and done.returncode == 1:
+        assert 'px_snapshot_exclude () cannot locate a component' in done.stderr
+    else:
+        assert done.stdout == 'remote 0\n' and 'uses excluded memory' in done.stderr, done.stderr
+
+
+@pytest.mark.parametrize('name, message', [
+    ('custom_component', 'cannot locate a component'), ('listed_component', 'cannot locate a component'),
+    ('context_section', 'a context is not contiguous'),
+    ('unsized_output', 'assumed-size array'), ('unsized_total', 'assumed-size array')])
+def test_an_array_that_cannot_be_located_is_refused(programs, name, message):
+    done = run(programs / 'sections', name, '--px-cluster', 'none')
+    assert done.returncode == 1 and message in done.stderr, done.stderr
+
+
+def test_a_context_that_is_a_component_is_refused_or_copied(programs, major):
+    done = run(programs / 'sections', 'context_component', '--px-cluster', 'none')
+    assert 'a context is not contiguous' in done.stderr or (major > 12 and done.returncode == 0), done.stderr
+
+
+@pytest.mark.parametrize('options, cause', [
+    ('', 'large local arrays'), ('-fopenmp-simd', 'large local arrays'),
+    ('-fopenmp -fmax-stack-var-size=1000', 'large local arrays'), ('-frecursive -fno-automatic', '-fno-automatic'),
+    ('-frecursive -fmax-stack-var-size=1000', None), ('-fopenmp', None)])
+def test_threads_never_share_local_variables(programs, build, scratch, options, cause):
+    done = run('gfortran', *options.split(), '-o', 'locals', MODULE, SOURCE / 'tests/cluster/programs/locals.f90',
+               *library(build), cwd=scratch, timeout_s=240)
+    assert done.returncode == 0, done.stderr
+    done = run(scratch / 'locals', 'alone' if cause else 'together', '--px-cluster', 'none', '--px-slots', 2)
+    assert (done.returncode, done.stdout) == (0, 'right\n'), done.stderr
+    assert re.fullmatch(f'.*only one thread .*{cause}.* with -frecursive.*\n' if cause else '', done.stderr)
+    assert run(scratch / 'locals', 'alone', '--px-cluster', 'none', '--px-slots', 1).stderr == ''
 
 
 def test_the_example_prints_the_same_on_a_peerd(programs, elsewhere):

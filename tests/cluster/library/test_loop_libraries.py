@@ -214,8 +214,9 @@ def test_only_a_loaded_library_that_is_no_runtime_can_be_scratch(cached, name):
 def test_fortran_items_use_another_allocator_and_a_scratch_library(build, scratch, caches, compare):
     if not shutil.which('gfortran'):
         pytest.skip('gfortran is not installed')
-    done = run('gfortran', '-o', 'cached', SOURCE / 'include/peerexec/peerexec.f90', PROGRAMS / 'cached.f90', caches,
-               f'-L{build}/src', f'-Wl,-rpath,{build}/src', '-lpeerexec', cwd=scratch, timeout_s=240)
+    done = run('gfortran', '-frecursive', '-o', 'cached', SOURCE / 'include/peerexec/peerexec.f90',
+               PROGRAMS / 'cached.f90', caches, f'-L{build}/src', f'-Wl,-rpath,{build}/src', '-lpeerexec', cwd=scratch,
+               timeout_s=240)
     assert done.returncode == 0, done.stderr
     for name in ALLOCATORS[:-1]:
         assert compare(scratch / 'cached', **preloaded(name)) == ('', ITEMS), name

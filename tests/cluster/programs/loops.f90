@@ -193,10 +193,8 @@ contains
     end subroutine
 
     subroutine mistakes ()
-        real :: matrix(4, 4)
         type(px_memory) :: output
         logical :: flag
-        if (which == 'strided') output = px_writes (matrix(1, :))
         if (which == 'scalar') output = px_writes (hits)
         if (which == 'logical') call px_parallel_sum (1, 2, check, flag)
     end subroutine
