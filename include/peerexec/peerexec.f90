@@ -104,6 +104,7 @@ module peerexec
         type(c_funptr) :: body = c_null_funptr
         logical :: is_int32 = .false.               ! the kind of the body's index
         type(c_ptr) :: context = c_null_ptr         ! the body's last argument
+        integer(c_size_t) :: copied_size = 0        ! in bytes, of a context that may be a copy; else 0
         integer :: n_arguments = 0                  ! of the body, after the index
         type(c_funptr) :: combine = c_null_funptr
         integer :: n_totals = 0
@@ -277,14 +278,20 @@ contains
     end subroutine
 
     ! gfortran 15 and 16 pass a copy of a component, and never copy it back. It looks like an array that starts at 0.
+    recursive logical function may_be_copy (section)
+        type(c_section), intent(in) :: section
+        type(c_section) :: probe
+        type(c_memory) :: records(2)
+        may_be_copy = section%is_like_copy /= 0
+        if (.not. may_be_copy) return
+        call find_section (records%last, 'a probe', probe)
+        may_be_copy = probe%is_like_copy /= 0
+    end function
+
     recursive subroutine refuse_copy (section, caller)
         type(c_section), intent(in) :: section
         character(*), intent(in) :: caller
-        type(c_section) :: probe
-        type(c_memory) :: records(2)
-        if (section%is_like_copy == 0) return
-        call find_section (records%last, caller, probe)
-        if (probe%is_like_copy /= 0) &
+        if (may_be_copy (section)) &
             call fail (caller // ' cannot locate a component such as bodies%x, of which gfortran passes a copy: ' // &
                        'pass a contiguous array. If it is one, and starts at index 0, pass it as a(:)')
     end subroutine
@@ -609,6 +616,18 @@ contains
         end do
     end subroutine
 
+    pure recursive logical function declares (list, address)
+        type(c_memory), allocatable, intent(in) :: list(:)
+        type(c_ptr), value :: address
+        integer :: i
+        declares = .false.
+        if (.not. allocated (list)) return
+        do i = 1, size (list)
+            declares = declares .or. c_associated (list(i)%address, address)
+        end do
+    end function
+
+    ! Changes to a context that is a copy would be lost. The copy of a declared component would have another address.
     recursive subroutine run_loop (first, last, of, outputs, name)
         class(*), intent(in) :: first, last
         type(items), intent(in), target :: of
@@ -617,6 +636,8 @@ contains
         type(px_memory), pointer :: each(:)
         type(c_memory), allocatable, target :: list(:)
         character(128, c_char), target :: point
+        integer(c_int8_t), allocatable :: old_context(:)
+        integer(c_int8_t), pointer :: context(:)
         type(c_loop) :: loop
         type(c_ptr) :: result
         point = 'parallel_do' // c_null_char
@@ -646,7 +667,16 @@ contains
             loop%unpack = c_funloc (unpack_total)
             loop%total_size = of%total_size
         end if
+        if (of%copied_size > 0 .and. .not. declares (list, of%context)) then
+            call c_f_pointer (of%context, context, [of%copied_size])
+            allocate (old_context, source=context)
+        end if
         if (c_loop_run (loop, result) /= 0) call fail ('a parallel loop ran out of memory')
+        if (allocated (old_context)) then
+            if (any (context /= old_context)) &
+                call fail ('a loop has changed its context, which is no output, or is a copy of a component ' // &
+                           'such as bodies%x: pass the whole array, and declare it with px_writes ()')
+        end if
         if (.not. c_associated (result)) return
         call store_totals (of, result)
         call c_free (result)
@@ -702,6 +732,7 @@ contains
         if (has_gaps (section)) &
             call fail ('a context is not contiguous, as a(1, :) or the component bodies%x' // or_unknown)
         of%context = pointer_to (section%address)
+        if (may_be_copy (section)) of%copied_size = section%run_size
     end function
 
     !> Like px_parallel_for (), but call `body (i, context)`. `context` is any variable, usually of a derived type. The
@@ -724,21 +755,11 @@ contains
             call fail (caller // ' cannot locate a component such as bodies%x' // or_unknown)
     end subroutine
 
+    ! Describe a type(*) argument. gfortran copies a component into that argument and back. Version 12 also defines all
+    ! its strides, so a pointer to a component is certain.
+    !
     ! A bind(c) function would get the address of a component. But for one of an allocatable array, gfortran 12 to 16
     ! then add the component's offset to the address in the caller's own descriptor, which corrupts that array.
-    recursive subroutine locate_total (total, operation, caller, of)
-        class(*), target :: total(..)
-        integer, value :: operation
-        character(*), intent(in) :: caller
-        type(px_total), intent(out) :: of
-        call find_section (total, caller, of%section)
-        call refuse_copy (of%section, caller)
-        call refuse_uncertain (of%section, caller)
-        of%operation = operation
-    end subroutine
-
-    ! Describe the type(*) argument of a procedure that runs the loop. gfortran copies a component into that argument
-    ! and back. Version 12 also defines all its strides, so a pointer to a component is certain.
     recursive type(px_total) function total_of (total, operation) result (of)
         type(*), target :: total(..)
         integer, value :: operation
@@ -750,22 +771,33 @@ contains
         of%operation = operation
     end function
 
+    ! A copy would be gone before the loop runs. Only a copy has lower bounds of 0 in a type(*) argument.
+    recursive type(px_total) function lasting_total_of (total, operation, caller) result (of)
+        type(*), target :: total(..)
+        integer, value :: operation
+        character(*), intent(in) :: caller
+        of = total_of (total, operation)
+        if (of%section%is_like_copy /= 0) &
+            call fail (caller // ' cannot locate a component such as bodies%x, of which gfortran passes a copy: ' // &
+                       'reduce into a contiguous array, and assign that to the component')
+    end function
+
     !> Declare a total as for px_parallel_sum (). Since 0.7.
     recursive type(px_total) function px_sum_of (total)
-        class(*), intent(inout), target :: total(..)
-        call locate_total (total, by_sum, 'px_sum_of ()', px_sum_of)
+        type(*), intent(inout), target :: total(..)
+        px_sum_of = lasting_total_of (total, by_sum, 'px_sum_of ()')
     end function
 
     !> Declare a total as for px_parallel_min (). Since 0.7.
     recursive type(px_total) function px_min_of (total)
-        class(*), intent(inout), target :: total(..)
-        call locate_total (total, by_min, 'px_min_of ()', px_min_of)
+        type(*), intent(inout), target :: total(..)
+        px_min_of = lasting_total_of (total, by_min, 'px_min_of ()')
     end function
 
     !> Declare a total as for px_parallel_max (). Since 0.7.
     recursive type(px_total) function px_max_of (total)
-        class(*), intent(inout), target :: total(..)
-        call locate_total (total, by_max, 'px_max_of ()', px_max_of)
+        type(*), intent(inout), target :: total(..)
+        px_max_of = lasting_total_of (total, by_max, 'px_max_of ()')
     end function
 
     !> Reduce up to eight totals in one loop. With `[px_sum_of (energy), px_max_of (error)]`, the loop calls
@@ -828,7 +860,9 @@ contains
         class(*), optional, target :: context(..)
         type(px_total), target :: totals(1)
         type(items) :: of
-        call locate_total (total, 0, 'px_parallel_reduce ()', totals(1))
+        call find_section (total, 'px_parallel_reduce ()', totals(1)%section)
+        call refuse_copy (totals(1)%section, 'px_parallel_reduce ()')
+        call refuse_uncertain (totals(1)%section, 'px_parallel_reduce ()')
         of = items_of (c_funloc (body), totals, context)
         of%combine = c_funloc (combine)
         call run_loop (first, last, of, outputs, name)

@@ -12,7 +12,7 @@ from harness import ENVIRONMENT, run, workers
 SOURCE = pathlib.Path(__file__).resolve().parents[3]
 ITEMS = 12
 PURE = ['arrays', 'triangle', 'bounds', 'numbers', 'custom']
-SECTIONS = ['sections', 'single_totals', 'several_totals', 'custom_section', 'reshaped', 'scratch']
+SECTIONS = ['sections', 'single_totals', 'several_totals', 'custom_section', 'reshaped', 'scratch', 'from_zero']
 MODULE = SOURCE / 'include/peerexec/peerexec.f90'
 
 
@@ -112,16 +112,12 @@ def test_excluded_elements_are_not_sent(programs, major, elsewhere, name):
 
 @pytest.mark.parametrize('name, message', [
     ('custom_component', 'cannot locate a component'), ('listed_component', 'cannot locate a component'),
-    ('context_section', 'a context is not contiguous'),
+    ('context_section', 'a context is not contiguous'), ('context_component', 'bodies%x'),
+    ('context_allocated', 'bodies%x'),
     ('unsized_output', 'assumed-size array'), ('unsized_total', 'assumed-size array')])
 def test_an_array_that_cannot_be_located_is_refused(programs, name, message):
     done = run(programs / 'sections', name, '--px-cluster', 'none')
     assert done.returncode == 1 and message in done.stderr, done.stderr
-
-
-def test_a_context_that_is_a_component_is_refused_or_copied(programs, major):
-    done = run(programs / 'sections', 'context_component', '--px-cluster', 'none')
-    assert 'a context is not contiguous' in done.stderr or (major > 12 and done.returncode == 0), done.stderr
 
 
 @pytest.mark.parametrize('options, cause', [

@@ -194,7 +194,7 @@ contains
         integer :: bins(0:n - 1)
         sums = 1; waves = 3; bins = 0
         call px_parallel_reduce (1, n, measure, [px_sum_of (total=sums(2, n:1:-1)), px_sum_of (waves(::2, :)), &
-                                 px_max_of (cube(2:3, ::3, :)), px_min_of (bins(:))], px_scratch (ran_here))
+                                 px_max_of (cube(2:3, ::3, :)), px_min_of (bins)], px_scratch (ran_here))
         call check (all (nint (sums(2, n:1:-1)) == 1 + indices) .and. all (nint (sums(1, :)) == 1), 'reversed')
         call check (all (nint (real (waves(3, :))) == 3 + indices) .and. all (nint (real (waves(:2, :))) == 3), 'z')
         call check (all (cube(3, 1, :) == indices) .and. sum (cube) == triangular - 11 * n, 'cube')
@@ -230,6 +230,32 @@ contains
         integer, intent(in) :: i
         real(8), intent(in) :: forces(n)
         call check (nint (forces(i)) == 2, 'context')
+    end subroutine
+
+    subroutine write_context (i, forces)
+        integer, intent(in) :: i
+        real(8), intent(inout) :: forces(n)
+        forces(i) = i
+        ran_here(i) = .true.
+    end subroutine
+
+    ! gfortran 15 and 16 describe such arrays like the copy of a component.
+    subroutine from_zero (passed)
+        real(8) :: passed(0:), own(0:n - 1)
+        real(8), allocatable :: allocated(:)
+        allocate (allocated(0:n - 1), source=2d0)
+        own = 2; passed = 2
+        call px_parallel_for_with (1, n, read_context, own)
+        call px_parallel_for_with (1, n, write_context, own, [px_writes (own), px_scratch (ran_here)])
+        call px_parallel_reduce (1, n, add, [px_sum_of (allocated)], px_scratch (ran_here))
+        call px_parallel_reduce (1, n, add, [px_sum_of (passed)], px_scratch (ran_here))
+        call check (all (nint (own) == indices) .and. all (nint (allocated + passed) == 4 + 2 * indices), 'from 0')
+    end subroutine
+
+    subroutine component_context ()
+        type(body), allocatable :: moving(:)
+        allocate (moving(n))
+        call px_parallel_for_with (1, n, write_context, moving%force, [px_writes (moving%force), px_scratch (ran_here)])
     end subroutine
 
     ! gfortran does not set the strides of an array that reshape () allocates. Those of a saved array are zeros.
@@ -275,7 +301,11 @@ program main
     case ('context_section')
         call px_parallel_for_with (1, n, read_context, a(1, :))
     case ('context_component')
-        call px_parallel_for_with (1, n, read_context, bodies%force)
+        call px_parallel_for_with (1, n, write_context, bodies%force, px_writes (bodies%force))
+    case ('context_allocated')
+        call component_context ()
+    case ('from_zero')
+        call from_zero (values)
     case ('unsized_output', 'unsized_total')
         call assumed_size (values)
     case default
