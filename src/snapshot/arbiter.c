@@ -82,6 +82,22 @@ static bool has_ended_early (const pxi_arbiter *arbiter)
     return arbiter->end != PXI_ROUND_DONE || arbiter->facts.limit != arbiter->setup.limit;
 }
 
+/* Items may wait for earlier ones, as in OpenMP. The rest of the loop runs only after the round, which would then
+ * never end. */
+static bool may_be_awaited (const pxi_arbiter *arbiter)
+{
+    return arbiter->end != PXI_ROUND_DONE && arbiter->end != PXI_ROUND_NOBODY &&
+           arbiter->facts.limit == arbiter->setup.limit && n_open (arbiter) &&
+           (arbiter->n_stragglers || arbiter->first_open < arbiter->running_end);
+}
+
+static void update_running_end (pxi_arbiter *arbiter)
+{
+    while (arbiter->end != PXI_ROUND_DONE && arbiter->running_end &&
+           arbiter->entries[arbiter->running_end - 1].state != RUNNING)
+        arbiter->running_end--;
+}
+
 static void set_wanted (pxi_arbiter *arbiter, size_t index, bool is_wanted)
 {
     arbiter->n_wanted += (size_t)(is_wanted - arbiter->entries[index].is_wanted);
@@ -93,7 +109,8 @@ static void move (pxi_arbiter *arbiter, size_t index, state to)
     PXI_ASSERT (index < arbiter->setup.chunks->n);
     entry *chunk = &arbiter->entries[index];
     PXI_ASSERT (successors[chunk->state] & 1u << to);
-    PXI_ASSERT (!is_open (arbiter, index) || to <= WAITING || !has_ended_early (arbiter));
+    PXI_ASSERT (!is_open (arbiter, index) || to <= WAITING || !has_ended_early (arbiter) ||
+                may_be_awaited (arbiter));
     arbiter->n_in[chunk->state]--;
     arbiter->n_in[chunk->state = to]++;
     arbiter->is_waiting[index] = to == WAITING;
@@ -155,6 +172,7 @@ void pxi_arbiter_begin (pxi_arbiter *arbiter, const pxi_arbiter_setup *setup)
     arbiter->setup = *setup;
     arbiter->validates = setup->may_overlap || setup->nests;
     arbiter->facts.limit = setup->limit;
+    arbiter->n_stragglers = setup->n_free ? 0 : setup->slots - 1;
     arbiter->n_kept = setup->may_run_here ? pxi_min (setup->n_free, n) : 0;
     for (size_t i = arbiter->n_kept; i < n; i++)
         move (arbiter, i, WAITING);
@@ -166,6 +184,9 @@ void pxi_arbiter_observe (pxi_arbiter *arbiter, pxi_arbiter_facts facts)
     PXI_ASSERT (facts.limit <= arbiter->facts.limit);
     arbiter->has_news |= facts.limit != arbiter->facts.limit;
     arbiter->facts = facts;
+    const uint32_t n_stragglers = (uint32_t)pxi_above (facts.n_running, arbiter->n_in[RUNNING]);
+    arbiter->has_news |= arbiter->n_stragglers && !n_stragglers && arbiter->end != PXI_ROUND_DONE;
+    arbiter->n_stragglers = (uint32_t)pxi_min (arbiter->n_stragglers, n_stragglers);
     arbiter->has_offer |= arbiter->has_refused && !refuses (arbiter);
     arbiter->has_refused &= !arbiter->has_offer;
 }
@@ -209,9 +230,10 @@ static bool has_urgent_chunk (const pxi_arbiter *arbiter)
 
 static bool has_local_chunk (const pxi_arbiter *arbiter)
 {
-    return !has_ended_early (arbiter) &&
-           (arbiter->first_open < arbiter->n_kept || has_urgent_chunk (arbiter) ||
-            (arbiter->setup.may_run_here && arbiter->n_in[WAITING]));
+    if (has_ended_early (arbiter))
+        return may_be_awaited (arbiter);
+    return arbiter->first_open < arbiter->n_kept || has_urgent_chunk (arbiter) ||
+           (arbiter->setup.may_run_here && arbiter->n_in[WAITING]);
 }
 
 bool pxi_arbiter_has_work (const pxi_arbiter *arbiter)
@@ -221,7 +243,7 @@ bool pxi_arbiter_has_work (const pxi_arbiter *arbiter)
 
 bool pxi_arbiter_is_over (const pxi_arbiter *arbiter)
 {
-    return !n_open (arbiter) || has_ended_early (arbiter);
+    return !n_open (arbiter) || (has_ended_early (arbiter) && !may_be_awaited (arbiter));
 }
 
 /* ---- the cluster ------------------------------------------------------------------------------ */
@@ -304,6 +326,7 @@ void pxi_arbiter_stop (pxi_arbiter *arbiter, pxi_round_end end)
     PXI_ASSERT (end != PXI_ROUND_DONE);
     arbiter->end = end > arbiter->end ? end : arbiter->end;
     arbiter->has_news = true;
+    update_running_end (arbiter);
 }
 
 /* A local attempt discards the remote one. In a nest, the core takes an outer chunk for stuck during its serial phases,
@@ -398,7 +421,7 @@ static pxi_arbiter_step apply_held (pxi_arbiter *arbiter)
 static size_t choose_chunk (pxi_arbiter *arbiter)
 {
     size_t index = arbiter->first_open;
-    if (index < arbiter->n_kept || arbiter->setup.is_ordered ||
+    if (index < arbiter->n_kept || arbiter->setup.is_ordered || arbiter->setup.may_wait ||
         (arbiter->setup.may_run_here &&
          pxi_homes_pick (arbiter->setup.homes, PXI_HOME_LOCAL, arbiter->is_waiting, false, &index)))
         return index;
@@ -410,17 +433,20 @@ static size_t choose_chunk (pxi_arbiter *arbiter)
 
 static pxi_arbiter_step claim (pxi_arbiter *arbiter)
 {
-    const size_t index = may_run_ending (arbiter) ? arbiter->ending : choose_chunk (arbiter);
+    const size_t index = has_ended_early (arbiter)  ? arbiter->first_open
+                         : may_run_ending (arbiter) ? arbiter->ending
+                                                    : choose_chunk (arbiter);
     entry *chunk = &arbiter->entries[index];
     const bool was_away = chunk->state == AWAY || chunk->ends_loop;
     PXI_ASSERT (!is_applying (arbiter));
     PXI_ASSERT (!arbiter->setup.is_ordered || index == arbiter->first_open);
     PXI_ASSERT (!arbiter->setup.is_ordered || !(arbiter->n_in[RUNNING] + arbiter->n_in[ARRIVED]));
     move (arbiter, index, RUNNING);
+    arbiter->running_end = pxi_max (arbiter->running_end, index + 1);
     chunk->began_ns = arbiter->facts.now_ns;
     arbiter->n_passed += arbiter->held != NONE;
     arbiter->n_threads = (uint32_t)pxi_max (arbiter->n_threads, arbiter->facts.n_running + 1);
-    arbiter->has_news |= !n_open (arbiter);
+    arbiter->has_news |= pxi_arbiter_is_over (arbiter);
     return (pxi_arbiter_step){PXI_ARBITER_RUN, index, .was_away = was_away};
 }
 
@@ -489,6 +515,8 @@ pxi_arbiter_step pxi_arbiter_report (pxi_arbiter *arbiter, pxi_arbiter_step step
             arbiter->facts.limit >= arbiter->setup.chunks->all[step.index].end)
             pxi_arbiter_stop (arbiter, PXI_ROUND_STOPPED);
         move (arbiter, step.index, DONE);
+        update_running_end (arbiter);
+        arbiter->has_news |= arbiter->end != PXI_ROUND_DONE;
         count_result (arbiter, step.index, PXI_HOME_LOCAL);
         arbiter->last_local_ns = arbiter->facts.now_ns - arbiter->entries[step.index].began_ns;
         arbiter->longest_run_ns =

@@ -24,6 +24,8 @@ typedef struct pxi_arbiter_setup {
     uint32_t n_free;   /* those of them that will take a chunk at once */
     bool may_run_here; /* otherwise local threads run only what the core repeats on this host */
     bool is_ordered, may_overlap, nests;
+    bool
+        may_wait; /* items may wait for earlier ones, so local threads always take the lowest chunk */
 } pxi_arbiter_setup;
 
 /* The facts that change outside the arbiter. */
@@ -97,6 +99,8 @@ typedef struct pxi_arbiter {
     uint64_t held_ns;          /* that it took to compute the held results */
     /* Since the last attempt to apply them: their size, and the local chunks that have started. */
     uint64_t held_bytes, n_passed;
+    uint32_t n_stragglers; /* at most this many items from before the round still run */
+    size_t running_end;    /* no chunk from this one on runs in a local thread */
     bool is_settling;
     uint64_t give_up_ns; /* when the results that are still held are discarded; 0 = not yet set */
 } pxi_arbiter;
@@ -116,7 +120,8 @@ size_t pxi_arbiter_n_open (const pxi_arbiter *arbiter);
 uint64_t pxi_arbiter_away_ns (const pxi_arbiter *arbiter, size_t *index);
 /* Return whether a thread should ask for a step. */
 bool pxi_arbiter_has_work (const pxi_arbiter *arbiter);
-/* Return whether no further chunk will be taken. */
+/* Return whether no further chunk will be taken. After an early end, local threads still take those for which a
+ * running item may wait. */
 bool pxi_arbiter_is_over (const pxi_arbiter *arbiter);
 
 /* ---- events of the cluster, which may come in any order and any number of times ---- */

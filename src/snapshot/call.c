@@ -21,6 +21,9 @@
 #define CHECK_MIN_NS PXI_MS /* time from the start of a loop to its first estimate */
 #define CHECK_MAX_NS (100 * PXI_MS)
 #define PAUSE_NS (20 * PXI_MS) /* for the team to pause, before a round starts without it */
+#define STUCK_NS                                                                                   \
+    PXI_SECOND /* the same for a loop that needs the pause, plus the time of some units */
+#define STUCK_UNITS 4
 #define BAR_NS (200 * PXI_MS)
 
 static void count_thread (const pxi_call *of, bool is_busy)
@@ -181,6 +184,12 @@ static void measure (pxi_call *of, uint64_t now_ns)
             (double)of->elapsed_ns * (double)pxi_min (n_threads, n_claimed) / (double)n_claimed;
 }
 
+/* An item may wait for another one, which does not start while the team pauses. */
+static bool is_stuck (const pxi_call *of, uint64_t now_ns)
+{
+    return (double)(now_ns - of->check_ns) > (double)STUCK_NS + STUCK_UNITS * of->unit_ns;
+}
+
 static void check (void *context)
 {
     pxi_call *of = context;
@@ -199,8 +208,8 @@ static void check (void *context)
         of->is_paused = pxi_call_should_leave (of, false);
         of->check_ns =
             now_ns + (of->is_paused ? PAUSE_NS : pxi_min (of->elapsed_ns / 2, CHECK_MAX_NS));
-    } else if (of->slots > 1 && !of->has_tried && !of->site->needs_pause &&
-               pxi_loop_left (of->loop)) {
+    } else if (of->slots > 1 && !of->has_tried && pxi_loop_left (of->loop) &&
+               (!of->site->needs_pause || is_stuck (of, now_ns))) {
         measure (of, now_ns);
         pxi_call_leave (of, false);
     }

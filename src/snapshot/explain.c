@@ -392,6 +392,10 @@ static bool print_file (pxi_printer *to, const pxi_stop *stop)
 
 static const char *print_thread_use (pxi_printer *to, const pxi_stop *stop)
 {
+    if (stop->number == PXI_TRAP_SIGNAL) {
+        pxi_print (to, "signals a condition variable, for which other items may wait");
+        return "Let later steps run in a later loop";
+    }
     if (stop->number == PXI_TRAP_NUMBER) {
         pxi_print (to, "calls omp_get_thread_num, whose numbers do not extend to other hosts");
         return "Choose buffers by px_loop_slot (), and seeds by the item's index";

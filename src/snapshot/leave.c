@@ -109,12 +109,13 @@ void pxi_call_give_up (pxi_call *call)
                        call->last ? call->last->why : px_err_text (PX_ENOMEM));
 }
 
-/* A stop beside running items does not count, because one may have held a lock. Later rounds wait instead. Only an
+/* The first stop beside running items does not count, because one may have held a lock. Later rounds wait instead. Only an
  * outermost loop can end the program for its missing hosts. */
 static void heed_end (pxi_call *of)
 {
     const pxi_round *round = of->last;
-    of->n_stopped += round->end == PXI_ROUND_STOPPED && !round->has_stragglers;
+    of->n_stopped +=
+        round->end == PXI_ROUND_STOPPED && (!round->has_stragglers || of->site->needs_pause);
     if (round->end == PXI_ROUND_STOPPED && round->has_stragglers)
         of->site->needs_pause = true;
     if (round->end == PXI_ROUND_NOBODY && !of->outer)

@@ -228,6 +228,7 @@ static pxi_round_end open_round (pxi_master *master, pxi_round *round)
         pxi_traps_find (&round->call->loops->traps, round->call->outermost->loop->def.code);
     if (!traps)
         return fail (round, px_err_text (PX_ENOMEM));
+    round->may_wait = traps->may_wait;
     if (!pxi_slot_reserve (loop))
         return PXI_ROUND_DECLINED;
     round->snapshot = pxi_capture_take (master->capture, loop, traps, round->why);

@@ -137,7 +137,8 @@ bool pxi_round_cut (pxi_round *round)
                                      .may_run_here = round->may_run_here,
                                      .is_ordered = loop->is_ordered,
                                      .may_overlap = round->overlap != PXI_OVERLAP_NONE,
-                                     .nests = call->nests};
+                                     .nests = call->nests,
+                                     .may_wait = round->may_wait};
     const size_t n_max = pxi_loop_chunks_max (loop, &round->grain);
     round->results = calloc (n_max, sizeof (pxi_bytes *));
     if (!pxi_arbiter_init (&round->arbiter, n_max) || !round->results ||

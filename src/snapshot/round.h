@@ -39,6 +39,7 @@ typedef struct pxi_round {
     double work_ns; /* estimate for the local slots */
     bool may_yield; /* a local thread may pause for workers (yield.h) */
     bool may_run_here;
+    bool may_wait;    /* as in pxi_traps */
     bool has_stalled; /* at its end, a worker was waiting for pages */
     bool is_filling;  /* a worker was still filling its cache */
     size_t width_max; /* chunks that can run at once under its branch number */

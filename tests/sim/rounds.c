@@ -27,7 +27,8 @@ enum { PASSES_MAX = 32, HELD_BYTES_MAX = 64 << 20 };
 #define CASES(X) \
     X (whole_round) X (rest) X (late_result) X (given_back) X (speculation) X (kept_tail) \
     X (run_again) X (false_end) X (dropped) X (conflict) X (busy) X (given_up) X (pause) \
-    X (wait) X (full) X (applied) X (written) X (refused) X (yield) X (awaited)
+    X (wait) X (full) X (applied) X (written) X (refused) X (yield) X (awaited) \
+    X (after_end)
 /* clang-format on */
 #define CASE_NUMBER(name) SAW_##name,
 #define CASE_NAME(name) #name,
@@ -59,6 +60,7 @@ typedef struct record {
     uint64_t repeat_ns; /* when the core's local attempt asks again; 0 = there is none */
     uint64_t size_bytes;
     bool was_sent, is_frozen, was_repeated;
+    bool is_spent; /* its attempt has ended without a result that counts */
     bool has_result, ends_loop, is_checked, is_refused;
     bool is_in_step, has_started, has_effects;
 } record;
@@ -86,6 +88,7 @@ typedef struct world {
         pxi_round_end end; /* that the events so far demand */
         uint64_t n_passed, held_bytes;
         bool is_refused[PEERS_MAX + 1]; /* the core asks no more for this worker */
+        bool items_wait;                /* for all earlier ones, so each remote item stops */
         bool is_healed, is_closed, is_settling;
     } round;
 } world;
@@ -243,6 +246,7 @@ static void end_attempt (record *chunk)
 static void give_back (world *w, size_t index)
 {
     n_seen[SAW_given_back]++;
+    w->round.records[index].is_spent = false;
     end_attempt (&w->round.records[index]);
     pxi_arbiter_give_back (enter (w), index);
     leave (w);
@@ -261,6 +265,7 @@ static void arrive (world *w, size_t index)
     const bool ends_loop = is_faulty (w, w->round.ppm.exception);
     const uint64_t size_bytes = below (w, w->round.result_bytes_max);
     const bool is_first = !chunk->has_result && !chunk->has_started && !has_ended_early (w);
+    chunk->is_spent |= chunk->peer && !is_first;
     end_attempt (chunk);
     pxi_chunk_result result = {size_bytes,
                                .outcome = ends_loop ? PXI_CHUNK_ENDS_LOOP : PXI_CHUNK_DONE};
@@ -302,9 +307,10 @@ static bool advance_attempt (world *w, size_t index)
     }
     if (is_faulty (w, w->round.ppm.loss)) {
         give_back (w, index);
-    } else if (is_faulty (w, w->round.ppm.stop)) {
+    } else if (w->round.items_wait || is_faulty (w, w->round.ppm.stop)) {
         end_attempt (chunk);
-        stop (w, below (w, 8) ? PXI_ROUND_STOPPED : PXI_ROUND_NOBODY);
+        chunk->is_spent = true;
+        stop (w, w->round.items_wait || below (w, 8) ? PXI_ROUND_STOPPED : PXI_ROUND_NOBODY);
     } else if (!chunk->is_frozen && !is_faulty (w, w->round.ppm.repeat)) {
         arrive (w, index);
     } else if (chunk->repeat_ns == PX_FOREVER) {
@@ -342,13 +348,17 @@ static void check_run (world *w, const thread *self)
                    (is_held (at) && self->last == PXI_ARBITER_BUSY),
                "an ordered loop runs a chunk after all earlier ones");
     }
-    CHECK (!has_ended_early (w), "no chunk starts after an early end");
+    CHECK (!has_ended_early (w) || (n_in_items (w) + n_in_phase (w, STRAYING) &&
+                                    w->round.loop.limit == w->round.setup.limit),
+           "after an early end, a chunk starts only while other items may wait for it");
+    n_seen[SAW_after_end] += has_ended_early (w);
     CHECK (!chunk->has_result || chunk->ends_loop, "a chunk with a result does not run");
     CHECK (!n_performing (w, PXI_ARBITER_APPLY, false), "no chunk starts during a validation");
     CHECK (w->round.setup.may_run_here || chunk->was_repeated || chunk->ends_loop ||
-               (w->round.setup.is_ordered && has_repeats),
+               has_ended_early (w) ||
+               ((w->round.setup.is_ordered || w->round.setup.may_wait) && has_repeats),
            "a host that is not to run items runs only what it must");
-    CHECK (self->step.was_away == (chunk->peer || chunk->ends_loop),
+    CHECK (self->step.was_away == (chunk->peer || chunk->ends_loop || chunk->is_spent),
            "a chunk that was sent is counted once");
     CHECK (!is_full (w), "local slots pause if too many results wait");
     w->round.n_passed += has_held;
@@ -509,12 +519,25 @@ static void ask (world *w, thread *self)
     leave (w);
 }
 
-/* Return false if the thread cannot go on. */
+/* Return whether an item must wait for some of the first `n` chunks. */
+static bool is_blocked (const world *w, size_t n)
+{
+    for (size_t i = 0; w->round.items_wait && i < n; i++) {
+        if (!w->round.records[i].has_effects)
+            return true;
+    }
+    return false;
+}
+
+/* Return false if the thread cannot go on. As in a team, only later threads wait in items from before the round. */
 static bool advance_thread (world *w, thread *self)
 {
     const bool is_caller = self == w->round.threads;
     switch (self->phase) {
     case STRAGGLING:
+        if (is_blocked (w, w->round.chunks.n * (size_t)(self - w->round.threads) /
+                               w->round.setup.slots))
+            return false;
         if (is_faulty (w, w->round.ppm.exception))
             throw_in (w, 0, w->round.setup.limit);
         /* fall through */
@@ -533,6 +556,8 @@ static bool advance_thread (world *w, thread *self)
         ask (w, self);
         return true;
     case PERFORMING:
+        if (self->step.action == PXI_ARBITER_RUN && is_blocked (w, self->step.index))
+            return false;
         if (self->step.action != PXI_ARBITER_RUN || pxi_prng_chance (&w->prng, w->round.local_ppm))
             end_step (w, self);
         return true;
@@ -626,6 +651,10 @@ static void begin_round (world *w)
     ppm->busy = draw_rate (w, 1000000);
     ppm->stray = 2 * draw_rate (w, 400000);
     ppm->yield = draw_rate (w, 900000);
+    w->round.items_wait = w->round.loop.limit == w->round.loop.n_units && !below (w, 8);
+    w->round.setup.may_wait = w->round.items_wait || !below (w, 16);
+    if (w->round.items_wait)
+        *ppm = (rates){.loss = ppm->loss, .stray = ppm->stray, .yield = ppm->yield};
     w->round.local_ppm = 1000000 >> below (w, 5);
     w->round.brief_factor = (uint32_t)below (w, 2) * THREADS_MAX;
     w->round.result_bytes_max = below (w, 4) ? 4096 : HELD_BYTES_MAX / 2;

@@ -172,14 +172,25 @@ static void note_callee (const reading *in, uintptr_t at, const char *name)
     static const char *const unlocks[] = {
         "pthread_mutex_unlock", "pthread_rwlock_unlock", "pthread_spin_unlock", "mtx_unlock", "sem_post",
         "g_mutex_unlock", "GOMP_critical_end", "GOMP_critical_name_end", "__kmpc_end_critical", "omp_unset_", NULL};
+    static const char *const signals[] = {
+        "pthread_cond_signal", "pthread_cond_broadcast", "cnd_signal", "cnd_broadcast",
+        "_ZNSt18condition_variable10notify_", "_ZNSt3__118condition_variable10notify_", NULL};
     static const char *const directives[] = {
         "GOMP_barrier", "GOMP_single", "GOMP_loop_", "GOMP_sections", "__kmpc_barrier", "__kmpc_single",
         "__kmpc_for_static_init", "__kmpc_dispatch_init", NULL};
+    static const char *const waits[] = {
+        "pthread_cond_wait", "pthread_cond_timed", "pthread_cond_clock", "cnd_wait", "cnd_timed",
+        "_ZNSt18condition_variable4wait", "_ZNSt3__118condition_variable4wait", NULL};
+    static const char *const other_waits[] = {"sem_wait", "sched_yield", "thrd_yield", NULL};
     /* clang-format on */
+    in->function->awaits_signal |= pxi_name_is_among (name, waits);
+    in->function->may_wait |= in->function->awaits_signal || pxi_name_is_among (name, other_waits);
     if (pxi_name_is_among (name, locks))
         add_trap (in, at, PXI_TRAP_LOCK);
     else if (pxi_name_is_among (name, unlocks))
         add_trap (in, at, PXI_TRAP_UNLOCK);
+    else if (pxi_name_is_among (name, signals))
+        add_trap (in, at, PXI_TRAP_SIGNAL);
     else if (pxi_name_begins (name, "omp_get_thread_num") && !has_own_team (in->function))
         add_trap (in, at, PXI_TRAP_NUMBER);
     else if (!strcmp (name, "pthread_getspecific") || !strcmp (name, "tss_get"))

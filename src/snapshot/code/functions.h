@@ -37,7 +37,7 @@ struct pxi_function {
     pxi_storage_use *uses;
     pxi_function_trap *traps; /* all but PXI_TRAP_VARIABLE */
     uint32_t n_links, n_uses, n_traps;
-    bool has_loop, has_computed_call, is_unread, shares_work;
+    bool has_loop, has_computed_call, is_unread, shares_work, may_wait, awaits_signal;
     uint8_t sets; /* for traps.c */
 };
 

@@ -36,6 +36,7 @@ typedef struct search {
     foreign_use *foreign; /* by code outside the loop, and by SUPPORT, which has no user */
     size_t n_foreign;
     pxi_traps *traps;
+    bool awaits_signal; /* an item may wait for a condition variable */
     bool lacks_memory;
 } search;
 
@@ -230,8 +231,10 @@ static void add_traps_of (search *in, const pxi_function *function)
 {
     pxi_traps *to = in->traps;
     to->shares_work |= function->shares_work && (function->sets & CALLED);
+    to->may_wait |= function->may_wait && (function->sets & INSIDE);
     PXI_EACH_OF (at, function->traps, function->n_traps) {
-        add_trap (in, &(pxi_trap){at->at, .kind = at->kind});
+        if (at->kind != PXI_TRAP_SIGNAL || in->awaits_signal)
+            add_trap (in, &(pxi_trap){at->at, .kind = at->kind});
         to->needs_openmp |= at->kind == PXI_TRAP_NUMBER;
     }
     uintptr_t last = 0;
@@ -258,8 +261,10 @@ static bool find (const pxi_functions *functions, pxi_traps *traps)
     find_sets (&in);
     find_foreign_uses (&in);
     bool reaches_all = !in.body;
-    PXI_EACH_OF (at, functions->all, functions->n)
+    PXI_EACH_OF (at, functions->all, functions->n) {
         reaches_all |= (at->sets & INSIDE) && (at->has_computed_call || at->is_unread);
+        in.awaits_signal |= (at->sets & INSIDE) && at->awaits_signal;
+    }
     PXI_EACH_OF (at, functions->all, functions->n) {
         if (!(at->sets & (SUPPORT | STARTS)) && (reaches_all || (at->sets & INSIDE)))
             add_traps_of (&in, at);

@@ -11,6 +11,7 @@
 typedef enum pxi_trap_kind {
     PXI_TRAP_VARIABLE, /* uses a thread-local variable that it shares with code outside the loop */
     PXI_TRAP_NUMBER,   /* calls omp_get_thread_num () */
+    PXI_TRAP_SIGNAL,   /* wakes other items, which wait for a condition variable */
     PXI_TRAP_LOCK,
     PXI_TRAP_UNLOCK,
     PXI_TRAP_EXCHANGE, /* may take a spin lock, whose release is an ordinary store */
@@ -35,6 +36,7 @@ typedef struct pxi_traps {
     size_t n;
     bool needs_openmp; /* the items are right only in the threads of OpenMP's team */
     bool shares_work;  /* they have a directive that would bind to that team, such as "omp for" */
+    bool may_wait;     /* they call a function that waits for another thread */
 } pxi_traps;
 
 /* The findings in the program's code. Initialize the lock, and set the rest to zeros. */

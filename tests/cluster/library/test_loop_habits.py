@@ -98,6 +98,11 @@ def test_only_loops_that_need_the_threads_of_openmp_are_limited_to_them(make):
     assert outcomes(program, ['deadline'], *ALONE, '--px-slots', 4, threads=1)[1] == ''
 
 
+@pytest.mark.parametrize('slots', [2, 4])
+def test_items_may_wait_for_earlier_ones(make, remote, slots):
+    outcomes(make(*BUILDS[0]), ['items_wait'], *remote[:2], '--px-slots', slots)
+
+
 @pytest.mark.parametrize('case', ['flag_of_handler', 'flag_of_thread'])
 @pytest.mark.parametrize('is_local_too', [False, True])
 def test_a_flag_ends_remote_items(make, remote, case, is_local_too):

@@ -421,6 +421,35 @@ APART static bool locks_own_output (void)
     return RUN (lock_often, NULL) && are_multiples (1000);
 }
 
+enum { STEPS = 400 };
+static long steps[STEPS];
+static pthread_cond_t stepped = PTHREAD_COND_INITIALIZER;
+
+/* Each item waits for the previous one. With a context, only every second item does. */
+static void take_step (size_t i, void *is_in_pairs)
+{
+    const bool waits = is_in_pairs ? i % 2 : i > 0;
+    usleep (1000);
+    pthread_mutex_lock (&mutex);
+    while (waits && !steps[i - 1])
+        pthread_cond_wait (&stepped, &mutex);
+    steps[i] = (long)i + 1;
+    pthread_cond_broadcast (&stepped);
+    pthread_mutex_unlock (&mutex);
+}
+
+APART static bool items_wait (void)
+{
+    bool is_right = true;
+    for (int call = 0; call < 4; call++) {
+        memset (steps, 0, sizeof steps);
+        is_right &= px_parallel_for (0, STEPS, take_step, call < 3 ? NULL : steps,
+                                     PX_WRITES (steps)) == PX_OK &&
+                    steps[STEPS - 1] == STEPS;
+    }
+    return is_right;
+}
+
 /* ---- flags ------------------------------------------------------------------------------------ */
 
 typedef struct solver {
@@ -518,7 +547,7 @@ static bool run (const char *name)
            CASE (seeded_by_thread) || CASE (reads_under_mutex) || CASE (reads_under_spin_lock) ||
            CASE (reads_in_critical) || CASE (reads_anywhere) || CASE (locks_own_output) ||
            CASE (flag_of_handler) || CASE (flag_of_thread) || CASE (trials_have_no_effect) ||
-           CASE (deadline);
+           CASE (deadline) || CASE (items_wait);
 }
 
 int main (int argc, char **argv)
