@@ -4,7 +4,7 @@
  *
  * Standard output has the items' text, and a digest of all memory after each loop. It must equal that of `serial`,
  * which uses plain loops. Hidden effects of `ordered` loops depend on the order of items, so these need one local slot.
- * An item reads hidden state only if it also changes it: any other read would be a data race.
+ * An item reads hidden state only if it also changes it, or holds a lock: any other read would be a data race.
  *
  * Standard error has a line for each loop, with the number of items that other processes have run. */
 #include <fcntl.h>
@@ -186,7 +186,9 @@ typedef struct output {
     X (GROWS)                                                                                      \
     X (KEEPS)                                                                                      \
     X (READS_FILE)                                                                                 \
-    X (WRITES_FILE) X (MAPS) X (OPENS) X (THREAD) X (RANDOM) X (PREVIOUS_ROW) X (APPENDS)
+    X (WRITES_FILE)                                                                                \
+    X (MAPS)                                                                                       \
+    X (OPENS) X (THREAD) X (RANDOM) X (PREVIOUS_ROW) X (APPENDS) X (THREAD_TOTAL) X (LOCKED_READ)
 #define ENUMERATOR(name) name,
 #define NAME(name) #name,
 typedef enum effect { EFFECTS (ENUMERATOR) N_EFFECTS } effect;
@@ -405,6 +407,16 @@ static uint64_t use_system (loop *of, size_t i, uint64_t x)
     }
 }
 
+static _Thread_local uint64_t own_total;
+
+static uint64_t read_under_lock (const loop *of, size_t i, uint64_t x)
+{
+    pthread_mutex_lock (&mutex);
+    x = mix (x, i > of->begin ? of->outputs[0].rows[i - 1][0] : 0);
+    pthread_mutex_unlock (&mutex);
+    return x;
+}
+
 static uint64_t have_effect (loop *of, size_t i, uint64_t x)
 {
     const output *out = &of->outputs[0];
@@ -436,6 +448,11 @@ static uint64_t have_effect (loop *of, size_t i, uint64_t x)
         of->boxes[i] = realloc (of->boxes[i], 8 * sizeof x);
         CHECK (of->boxes[i] != NULL);
         return *of->boxes[i] = x;
+    case THREAD_TOTAL:
+        own_total += x;
+        return x;
+    case LOCKED_READ:
+        return read_under_lock (of, i, x);
     case RANDOM:
         return mix (x, (uint64_t)random ());
     default:
@@ -597,6 +614,7 @@ static void report (loop *of, total sum)
                                *of->shared_word,
                                of->stack_word,
                                boxes,
+                               own_total,
                                of->scratch[of->scratch_size],
                                digest (file, sizeof file)};
     printf ("%zu %s: total %" PRIx64 ", hidden %" PRIx64 ", outputs", of->number, names[of->effect],

@@ -49,11 +49,16 @@ typedef struct declared_row {
     const px_memory *memory;
 } declared_row;
 
+enum { LOCKED_READS_MAX = 256 };
+
 /* The critical sections of items. */
 typedef struct locks {
     uint32_t depth;              /* locks that the item is known to hold */
     uint64_t n_steps, last_step; /* so far, and at which this section is no longer watched */
     uint64_t selected; /* 1 plus the first unit of the chunk whose foreign pages are selected */
+    int64_t spent_ns, step_ns;        /* CPU time of all steps, and at the beginning of this one */
+    uintptr_t read[LOCKED_READS_MAX]; /* elements of PX_MEMORY_ANYWHERE, in this item */
+    uint32_t n_read;
     bool has_outputs, is_hidden, is_stepping, is_updating;
 } locks;
 
@@ -254,6 +259,8 @@ void pxi_traps_update (void);
 bool pxi_traps_handle (int signal, const siginfo_t *info, bool is_write, ucontext_t *context);
 /* Stop watching the item's critical section, if it has one. */
 void pxi_traps_end_section (void);
+/* Do the same, and stop if the item has read elements under a lock that it has not changed. */
+void pxi_traps_end_item (void);
 
 /* ---- main.c ---- */
 /* Extend an area by `size` bytes, and return their address. The sandbox exits if there is no memory. */

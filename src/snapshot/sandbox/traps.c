@@ -9,10 +9,13 @@
 
 #include <string.h>
 
+#include "base/number.h"
+
 enum { BREAKPOINT = 0xcc, TRAP_FLAG = 0x100 };
-/* A step takes about 10 us. Locks are watched for the first steps of a sandbox, and then for 5 % of its time. */
-enum { STEPS_FREE = 256, NS_PER_STEP = 200000, ROWS_PER_STEP = 1024 };
-enum { LOCK_STEPS_MAX = 8192, EXCHANGE_STEPS_MAX = 256 }; /* for one critical section */
+/* Locks are watched for a moment, and then for a part of the sandbox's time. No clock counts the kernel's part of a
+ * step. */
+enum { FREE_NS = 4000000, TIME_PARTS = 32, SIGNALS_NS = 10000 };
+enum { LOCK_STEPS_MAX = 512, EXCHANGE_STEPS_MAX = 64 }; /* for one critical section */
 
 typedef struct breakpoint {
     const pxi_trap *trap;
@@ -36,7 +39,7 @@ static void set (breakpoint *one, bool is_set)
 static bool has_time (void)
 {
     const int64_t age_ns = pxi_sandbox_clock_ns (CLOCK_MONOTONIC) - SANDBOX->began_ns;
-    return SANDBOX->locks.n_steps < STEPS_FREE + (uint64_t)age_ns / NS_PER_STEP;
+    return SANDBOX->locks.spent_ns < FREE_NS + age_ns / TIME_PARTS;
 }
 
 void pxi_traps_update (void)
@@ -84,18 +87,16 @@ typedef void output_fn (pxi_extent bytes, void *context);
 /* Visit the outputs of all items of the loop, and of the loops around it. */
 static void each_output (output_fn *visit, void *context)
 {
-    uint64_t n_rows = 0;
     pxi_extent row;
     for (const pxi_loop *loop = SANDBOX->loop; loop; loop = loop->outer) {
         PXI_EACH_MEMORY (at, &loop->def) {
             if (at->kind == PX_MEMORY_ANYWHERE)
                 visit (pxi_memory_array (at), context);
             for (pxi_rows rows = pxi_rows_of (at, loop->def.begin, loop->def.end);
-                 pxi_rows_next (&rows, &row); n_rows++)
+                 pxi_rows_next (&rows, &row);)
                 visit (row, context);
         }
     }
-    SANDBOX->locks.n_steps += n_rows / ROWS_PER_STEP;
 }
 
 static void select_pages (pxi_extent bytes, void *unused)
@@ -130,6 +131,52 @@ static bool is_foreign (uintptr_t address)
     return !address;
 }
 
+/* Return the elements of the arrays with PX_MEMORY_ANYWHERE that contain an address, or an empty extent. */
+static pxi_extent element_at (uintptr_t address)
+{
+    pxi_extent all = {address, address};
+    PXI_EACH_MEMORY (at, &SANDBOX->loop->def) {
+        if (at->kind != PX_MEMORY_ANYWHERE || address < pxi_memory_array (at).begin ||
+            address >= pxi_memory_array (at).end)
+            continue;
+        const uintptr_t begin = address - (address - (uintptr_t)at->address) % at->size;
+        all = (pxi_extent){pxi_min (all.begin, begin), pxi_max (all.end, begin + at->size)};
+    }
+    return all;
+}
+
+static bool has_changed (pxi_extent bytes)
+{
+    for (uintptr_t at = bytes.begin, end; at < bytes.end; at = end) {
+        end = pxi_min (PXI_PAGE_OF (at) + PXI_PAGE, bytes.end);
+        if (pxi_audit_find_change ((pxi_extent){at, end}) < end)
+            return true;
+    }
+    return false;
+}
+
+/* The submitter validates the elements that an item changes, so it may read these. */
+static void check_elements (void)
+{
+    locks *self = &SANDBOX->locks;
+    while (self->n_read) {
+        const uintptr_t address = self->read[--self->n_read];
+        if (!has_changed (element_at (address)))
+            pxi_audit_stop (PXI_STOP_LOCKED, address, NULL);
+    }
+}
+
+static void check_read (uintptr_t address, const ucontext_t *context)
+{
+    locks *self = &SANDBOX->locks;
+    if (!is_foreign (address))
+        return;
+    if (element_at (address).end == address)
+        pxi_sandbox_stop (&(pxi_stop){.kind = PXI_STOP_LOCKED, .address = address}, context);
+    if (self->n_read < LOCKED_READS_MAX)
+        self->read[self->n_read++] = address;
+}
+
 /* ---- critical sections ------------------------------------------------------------------------ */
 
 static void hide (bool is_hidden)
@@ -145,10 +192,22 @@ void pxi_traps_end_section (void)
     hide (false);
 }
 
+void pxi_traps_end_item (void)
+{
+    pxi_traps_end_section ();
+    check_elements ();
+}
+
+static void prepare_step (void)
+{
+    SANDBOX->locks.step_ns = pxi_sandbox_clock_ns (CLOCK_THREAD_CPUTIME_ID);
+    SANDBOX->locks.is_stepping = true;
+    hide (false);
+}
+
 static void begin_step (ucontext_t *context)
 {
     locks *self = &SANDBOX->locks;
-    self->is_stepping = true;
     if (++self->n_steps > self->last_step)
         self->depth = 0;
     context->uc_mcontext.gregs[REG_EFL] |= TRAP_FLAG;
@@ -156,10 +215,12 @@ static void begin_step (ucontext_t *context)
 
 static void end_step (ucontext_t *context)
 {
+    locks *self = &SANDBOX->locks;
     context->uc_mcontext.gregs[REG_EFL] &= ~(greg_t)TRAP_FLAG;
-    SANDBOX->locks.is_stepping = false;
+    self->is_stepping = false;
     pxi_traps_update ();
-    hide (SANDBOX->locks.depth > 0);
+    hide (self->depth > 0);
+    self->spent_ns += pxi_sandbox_clock_ns (CLOCK_THREAD_CPUTIME_ID) - self->step_ns + SIGNALS_NS;
 }
 
 /* The release of a spin lock is not seen, so its section ends only with its steps or its item. */
@@ -186,13 +247,12 @@ static bool meet_breakpoint (ucontext_t *context)
         if (!at->is_set || at->at + 1 != (uintptr_t)*next)
             continue;
         --*next;
-        hide (false);
+        prepare_step ();
         if (!at->is_lock) {
             pxi_stop stop = {PXI_STOP_THREAD, at->trap->kind, .address = at->trap->user};
             memcpy (stop.path, at->trap->name, sizeof at->trap->name);
             pxi_sandbox_stop (&stop, context);
         }
-        SANDBOX->locks.is_stepping = true;
         count_lock (at->trap->kind);
         set (at, false);
         begin_step (context);
@@ -211,10 +271,9 @@ bool pxi_traps_handle (int signal, const siginfo_t *info, bool is_write, ucontex
     }
     if (signal != SIGSEGV || !self->is_hidden)
         return signal == SIGTRAP && meet_breakpoint (context);
-    hide (false);
-    self->is_stepping = true;
-    if (!is_write && address && is_foreign (address))
-        pxi_sandbox_stop (&(pxi_stop){.kind = PXI_STOP_LOCKED, .address = address}, context);
+    prepare_step ();
+    if (!is_write && address)
+        check_read (address, context);
     begin_step (context);
     return true;
 }
