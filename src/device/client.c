@@ -278,12 +278,12 @@ static bool send_run (pxi_device_client *client, pxi_device_place *place, uint64
     return true;
 }
 
-static pxi_device_place *oldest_waiting (pxi_device_client *client)
+static pxi_device_place *oldest_in (pxi_device_client *client, pxi_device_slot_state state)
 {
     pxi_device_place *oldest = NULL;
     for (uint32_t i = 0; i < PXI_DEVICE_SLOTS; i++) {
         pxi_device_place *place = &client->places[i];
-        if (place->state == PXI_DEVICE_SLOT_WAITING && (!oldest || place->id < oldest->id))
+        if (place->state == state && (!oldest || place->id < oldest->id))
             oldest = place;
     }
     return oldest;
@@ -327,7 +327,7 @@ static void send_waiting (pxi_device_client *client, uint64_t now_ns)
     if (client->state == PXI_DEVICE_READY && client->n_released)
         send_released (client, now_ns);
     while (client->state == PXI_DEVICE_READY && !client->n_released &&
-           (place = oldest_waiting (client))) {
+           (place = oldest_in (client, PXI_DEVICE_SLOT_WAITING))) {
         pxi_device_code *code =
             place->run.program ? pxi_device_code_find (client, place->run.program) : NULL;
         PXI_ASSERT (code != NULL || place->run.is_step);
@@ -373,6 +373,7 @@ px_err pxi_device_run (pxi_device_client *client, uint32_t slot, const pxi_devic
     }
     place->run = *run;
     place->id = ++client->ids;
+    place->is_repeated = false;
     client->rests = false;
     place->state = PXI_DEVICE_SLOT_WAITING;
     if (client->state == PXI_DEVICE_ABSENT || client->state == PXI_DEVICE_QUARANTINED)
@@ -597,6 +598,32 @@ static void start (pxi_device_client *client, uint64_t now_ns)
         kill_helper (client);
 }
 
+/* Return whether the helper takes no other request until this chunk has ended, as with a launch or a step. */
+static bool runs_alone (pxi_device_client *client, const pxi_device_place *place)
+{
+    return place->run.is_step || pxi_device_code_find (client, place->run.program)->words[3][0];
+}
+
+/* Keep the chunks that a dead helper had not begun for the next one. They may be those of another job, which the crash
+ * must not cost a try. A helper that has reported the cause of its end has not begun the oldest, either. That one is
+ * repeated only once, since its build may be the cause. */
+static void keep_unbegun (pxi_device_client *client, int code)
+{
+    const pxi_device_place *oldest = oldest_in (client, PXI_DEVICE_SLOT_SENT);
+    if (!oldest || !runs_alone (client, oldest))
+        return;
+    for (uint32_t i = 0; i < PXI_DEVICE_SLOTS; i++) {
+        pxi_device_place *place = &client->places[i];
+        const bool is_late = client->timed_out && pxi_device_uses (place, client->timed_out);
+        const bool has_begun =
+            place == oldest && (code != PXI_DEVICE_EXIT_FAILED || place->is_repeated);
+        if (place->state != PXI_DEVICE_SLOT_SENT || has_begun || is_late)
+            continue;
+        place->state = PXI_DEVICE_SLOT_WAITING;
+        place->is_repeated = true;
+    }
+}
+
 /* End the chunks of a helper that has died, and return whether it had any. If they are of several kernels, none is
  * blamed for a crash: each of these kernels runs alone from now on, so that the next crash shows which one it is. */
 static bool settle (pxi_device_client *client, int code)
@@ -654,6 +681,7 @@ static void on_death (pxi_device_client *client, const char *how, int code, uint
     if (!client->timed_out && !client->reason_is_told)
         snprintf (client->reason, sizeof client->reason, "the OpenCL helper process died of %s%s",
                   how, client->was_ready ? "" : " before it was ready");
+    keep_unbegun (client, code);
     bool is_of_kernel =
         settle (client, code) || (client->was_ready && code == PXI_DEVICE_EXIT_FAILED);
     client->n_expected = 0;
@@ -683,7 +711,7 @@ static void check_limits (pxi_device_client *client, uint64_t now_ns)
                   (unsigned long long)(oldest->limit_ns / 1000000));
         kill_helper (client);
     } else if (client->state == PXI_DEVICE_READY && now_ns >= idle_until_ns (client) &&
-               !oldest_waiting (client)) {
+               !oldest_in (client, PXI_DEVICE_SLOT_WAITING)) {
         client->is_dismissed = client->rests = true;
         client->reason[0] = '\0';
         kill_helper (client);

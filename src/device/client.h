@@ -11,9 +11,11 @@
  *     while (pxi_device_next (client, &completion))         read the outputs at data
  *         pxi_device_slot_release (client, completion.slot)
  *
- * A helper that dies or takes too long is an error of the chunks in it, and is replaced. That is a fault of
- * their kernel, which the caller may bar. Only a helper that fails without a chunk counts against the device: three in
- * a row put it into quarantine for a while that doubles. A chunk that succeeds ends the row. */
+ * A helper that dies or takes too long is an error of the chunks that it may have begun, and is replaced. That is a
+ * fault of their kernel, which the caller may bar. The other chunks wait for the next helper.
+ *
+ * Only a helper that fails without a chunk counts against the device: three in a row put it into quarantine for a while
+ * that doubles. A chunk that succeeds ends the row. */
 #ifndef PXI_DEVICE_CLIENT_H
 #define PXI_DEVICE_CLIENT_H
 

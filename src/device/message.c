@@ -67,9 +67,10 @@ pxi_device_receipt pxi_device_receive (int fd, pxi_device_message *message, int 
                             .msg_control = room.bytes,
                             .msg_controllen = sizeof room.bytes};
     ssize_t size;
+    /* If the far end dies with unread packets, the reset is reported once, before the packets that it has sent. */
     do {
         size = recvmsg (fd, &header, MSG_CMSG_CLOEXEC);
-    } while (size < 0 && errno == EINTR);
+    } while (size < 0 && (errno == EINTR || errno == ECONNRESET));
     *memory = -1;
     if (size < 0 && errno == EAGAIN)
         return PXI_DEVICE_NOTHING;

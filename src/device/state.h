@@ -59,8 +59,9 @@ typedef enum pxi_device_slot_state {
 typedef struct pxi_device_place {
     pxi_device_slot_state state;
     pxi_device_memory memory;
-    uint64_t helper; /* which has its memory */
-    uint64_t id;     /* of the chunk: also the order of running */
+    uint64_t helper;  /* which has its memory */
+    uint64_t id;      /* of the chunk: also the order of running */
+    bool is_repeated; /* an earlier helper has died before it began the chunk */
     pxi_device_run_spec run;
     pxi_device_completion completion;
     uint64_t ended; /* order of completions */

@@ -268,6 +268,28 @@ Test (device, a_crash_is_not_blamed_on_a_kernel_beside_it)
     finish (&rig);
 }
 
+Test (device, a_launch_behind_one_that_crashes_or_fails_waits_for_the_next_helper)
+{
+    static const pxi_device_program_spec bad = {.source = "kernel void bad () {}",
+                                                .kernel = "bad",
+                                                .prelude = "\n"},
+                                         good = {.source = "kernel void f () {}",
+                                                 .kernel = "f",
+                                                 .prelude = "\n"};
+    for (int crashes = 0; crashes < 2; crashes++) {
+        struct device_rig rig = fake (crashes ? "dies in kernel bad" : "fails and ends");
+        device_rig_until (&rig, PXI_DEVICE_READY);
+        cr_assert_eq (kill (pxi_device_pid (rig.client), SIGSTOP),
+                      0); /* until it has both chunks */
+        begin_kernel (&rig, &bad, 0);
+        begin_kernel (&rig, &good, 0);
+        cr_assert_eq (kill (pxi_device_pid (rig.client), SIGCONT), 0);
+        expect_end (&rig, crashes ? PX_ECRASH : PX_EFAILED, crashes ? "in kernel 'bad'" : "broken");
+        expect_end (&rig, crashes ? PX_OK : PX_EFAILED, crashes ? "" : "broken");
+        finish (&rig);
+    }
+}
+
 Test (device, a_chunk_that_succeeds_ends_the_row)
 {
     struct device_rig rig = fake ("");
