@@ -44,8 +44,8 @@ void pxi_read_wake (pxi_pool *pool, const pxi_pool_run *run);
 /* Let the task hold these bytes until px_data_release (), or until it returns. Takes the reference. False = out of
  * memory. */
 bool pxi_data_lend (px_task *task, pxi_bytes *bytes);
-/* Ask for the peers whose devices could run steps, as an array of pxi_device_host. NULL = there is no answer. */
-pxi_bytes *pxi_data_device_hosts (px_task *task);
+/* Ask the agent about the devices of the cluster. NULL = there is no answer. */
+pxi_bytes *pxi_data_ask_devices (px_task *task, pxi_device_question question);
 void pxi_data_advise (px_task *task, px_data data, pxi_data_advice advice);
 
 #endif

@@ -358,8 +358,13 @@ typedef struct pxi_note_file {
     px_file file;
 } pxi_note_file;
 
-/* In place of an advice: the answer is an array of pxi_device_host. */
-enum { PXI_ASK_DEVICE_HOSTS = 0x100, PXI_DEVICE_HOSTS_MAX = 64 };
+/* Questions in place of an advice. */
+typedef enum pxi_device_question {
+    PXI_ASK_DEVICE_HOSTS =
+        0x100,           /* the peers whose devices could run steps: an array of pxi_device_host */
+    PXI_ASK_DEVICE_LACK, /* why the job has no device: a text with its NUL */
+} pxi_device_question;
+enum { PXI_DEVICE_HOSTS_MAX = 64 };
 
 typedef struct pxi_note_read {
     uint64_t run;

@@ -156,9 +156,9 @@ void pxi_data_advise (px_task *task, px_data data, pxi_data_advice advice)
     pthread_mutex_unlock (&pool->lock);
 }
 
-pxi_bytes *pxi_data_device_hosts (px_task *task)
+pxi_bytes *pxi_data_ask_devices (px_task *task, pxi_device_question question)
 {
-    ask one = {.advice = PXI_ASK_DEVICE_HOSTS};
+    ask one = {.advice = question};
     begin (task, &one);
     await (task, &one);
     return end (&one);

@@ -17,12 +17,15 @@
 #include "agent/event_loop.h"
 #include "agent/loop.h"
 #include "agent/monitor/facts.h"
+#include "agent/monitor/monitor.h"
 #include "agent/process/accounts.h"
 #include "agent/state.h"
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/names.h"
+#include "base/print.h"
 #include "base/wait.h"
+#include "wire/chain.h"
 
 static_assert ((int)PXI_HOST_DEVICES_MAX <= (int)PXI_DEVICES_MAX &&
                    (int)PXI_DEVICE_SLOTS <= (int)PXI_DEVICE_SLOTS_MAX,
@@ -263,6 +266,51 @@ pxi_agent_device *pxi_devices_find (const pxi_agent *agent, uint32_t number)
 {
     const pxi_agent_devices *devices = agent->devices;
     return devices && !agent->ending && number - 1 < devices->n ? devices->all[number - 1] : NULL;
+}
+
+/* ---- why there is none ----------------------------------------------------------------------- */
+
+/* Return why this peer has no usable device, although it wants some. NULL = it has one. */
+static const char *lack_of (const pxi_agent_devices *devices)
+{
+    for (uint32_t i = 0; i < devices->n; i++) {
+        if (pxi_device_is_usable (devices->all[i]))
+            return NULL;
+    }
+    return devices->n        ? pxi_device_reason (devices->all[0]->client)
+           : devices->why[0] ? devices->why
+                             : "the drivers have not listed their devices yet";
+}
+
+static bool others_have_devices (pxi_agent *agent)
+{
+    uint32_t n;
+    bool have = false;
+    pxi_peer_look *looks = pxi_members_read (agent, &n);
+    for (const pxi_peer_look *look = looks; look < looks + n; look++)
+        have |= look->record.flags & PXI_PEER_DEVICES && !look->left && !look->leaving &&
+                !look->unresponsive;
+    free (looks);
+    return have;
+}
+
+pxi_bytes *pxi_devices_explain_lack (pxi_agent *agent)
+{
+    char text[PXI_TEXT_MAX];
+    const char *lack = agent->devices ? lack_of (agent->devices) : NULL;
+    if (lack)
+        pxi_format (text, sizeof text, "on %s, %s", agent->name, lack);
+    else if (agent->devices || others_have_devices (agent))
+        pxi_format (
+            text, sizeof text,
+            "the job may not use the hosts that have one: check the launch's branch number, "
+            "--px-need, --px-not-here and the cluster's key");
+    else
+        pxi_format (text, sizeof text,
+                    "enable this host's devices with --px-devices all or --devices all, or start "
+                    "peerd on a host with a device (peer-top lists them, or says why a host has "
+                    "none)");
+    return pxi_bytes_copy (text, strlen (text) + 1);
 }
 
 /* ---- the loop -------------------------------------------------------------------------------- */

@@ -94,6 +94,8 @@ void pxi_devices_pass (pxi_agent *agent);
 uint64_t pxi_devices_wake_ns (const pxi_agent *agent);
 /* Return NULL if there is no device of this number, or none any more. */
 pxi_agent_device *pxi_devices_find (const pxi_agent *agent, uint32_t number);
+/* Return a text that says why a launch has found no device, with its NUL. NULL = out of memory. */
+pxi_bytes *pxi_devices_explain_lack (pxi_agent *agent);
 /* End the search, and tell the core that nothing runs on the devices any more. */
 void pxi_devices_close (pxi_agent *agent);
 void pxi_devices_free (pxi_agent *agent);

@@ -185,14 +185,11 @@ pxi_bytes *pxi_data_part (const pxi_agent *agent, uint64_t blob, uint64_t offset
     return pxi_bytes_part (pxi_blobs_get (&agent->blobs, blob).first, offset, size);
 }
 
-static void list_device_hosts (pxi_agent *agent, pxi_agent_executor *executor, uint64_t token)
+static pxi_bytes *list_device_hosts (pxi_agent *agent, pxi_job_id job)
 {
     pxi_device_host hosts[PXI_DEVICE_HOSTS_MAX];
-    const uint32_t n =
-        pxi_core_device_peers (agent->core, executor->job_id, hosts, PXI_DEVICE_HOSTS_MAX);
-    pxi_executors_submit (executor,
-                          PXI_COMMAND (READ, read, .token = token,
-                                       .bytes = pxi_bytes_copy (hosts, n * sizeof *hosts)));
+    const uint32_t n = pxi_core_device_peers (agent->core, job, hosts, PXI_DEVICE_HOSTS_MAX);
+    return pxi_bytes_copy (hosts, n * sizeof *hosts);
 }
 
 void pxi_data_ask (pxi_agent *agent, const pxi_agent_executor *executor, const pxi_note_read *read)
@@ -202,8 +199,12 @@ void pxi_data_ask (pxi_agent *agent, const pxi_agent_executor *executor, const p
     if (!run || run->executor != executor || read->token >> PXI_ID_BITS != executor->number ||
         !pxi_data_is_within_result (data))
         return;
-    if (read->advice == PXI_ASK_DEVICE_HOSTS) {
-        list_device_hosts (agent, run->executor, read->token);
+    if (read->advice == PXI_ASK_DEVICE_HOSTS || read->advice == PXI_ASK_DEVICE_LACK) {
+        pxi_bytes *answer = read->advice == PXI_ASK_DEVICE_HOSTS
+                                ? list_device_hosts (agent, executor->job_id)
+                                : pxi_devices_explain_lack (agent);
+        pxi_executors_submit (run->executor,
+                              PXI_COMMAND (READ, read, .token = read->token, .bytes = answer));
         return;
     }
     pxi_agent_step (agent, &(pxi_event){.kind = read->advice ? PXI_EV_ADVICE : PXI_EV_READ,

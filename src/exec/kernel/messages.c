@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "exec/data.h"
 #include "exec/kernel/kernel.h"
 #include "exec/run.h"
 
@@ -46,6 +47,16 @@ static int fitting_length (const char *log)
     return (int)(end ? (size_t)(end - log) : strlen (log));
 }
 
+static void fail_with_cause (const pxi_kernel_call *call)
+{
+    pxi_bytes *cause = pxi_data_ask_devices (call->task, PXI_ASK_DEVICE_LACK);
+    px_task_fail_at (call->task, "", 0,
+                     "kernel '%s' has no C implementation, and no OpenCL device is available: %s",
+                     call->def->name,
+                     cause ? (const char *)pxi_bytes_data (cause) : "peer-top says why");
+    pxi_bytes_release (cause);
+}
+
 px_err pxi_kernel_lacks_device (const pxi_kernel_call *call, const char *refusal, bool had_device)
 {
     if (refusal[0]) /* which may be that of a missing header */
@@ -60,10 +71,6 @@ px_err pxi_kernel_lacks_device (const pxi_kernel_call *call, const char *refusal
                          "left (peer-top lists those that remain)",
                          call->def->name);
     else
-        px_task_fail_at (call->task, "", 0,
-                         "kernel '%s' has no C implementation, and no OpenCL device is available: "
-                         "enable this host's devices with --px-devices all or --devices all, or "
-                         "start peerd on a host with a device (peer-top lists them)",
-                         call->def->name);
+        fail_with_cause (call);
     return PX_ENOBODY;
 }

@@ -115,7 +115,7 @@ static void add_device (pxi_resident *all, pxi_who who)
 static void list_hosts (pxi_resident *all)
 {
     pxi_device_host hosts[PXI_DEVICE_HOSTS_MAX];
-    pxi_bytes *answer = pxi_data_device_hosts (all->task);
+    pxi_bytes *answer = pxi_data_ask_devices (all->task, PXI_ASK_DEVICE_HOSTS);
     const size_t n = pxi_min (pxi_bytes_size (answer) / sizeof *hosts, PXI_DEVICE_HOSTS_MAX);
     if (n)
         memcpy (hosts, pxi_bytes_data (answer), n * sizeof *hosts);
