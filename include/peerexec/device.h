@@ -60,7 +60,26 @@ typedef enum px_number {
     PX_NUMBER_BYTES, /* outputs are compared bit by bit */
     PX_NUMBER_FLOAT,
     PX_NUMBER_DOUBLE,
+    PX_NUMBER_INTEGER, /* VALUE only */
 } px_number;
+
+typedef enum px_element {
+    PX_ELEMENT_OTHER,
+    PX_ELEMENT_INTEGER,
+    PX_ELEMENT_REAL,
+} px_element;
+
+/* The kind of number that a pointer points to. The compiler's classes 1 to 4 are integers, enumerations and bool. */
+#define PX_ELEMENT_OF(data)                                                                        \
+    (__builtin_classify_type (*(data)) == __builtin_classify_type (0.0) ? PX_ELEMENT_REAL          \
+     : __builtin_classify_type (*(data)) - 1U < 4                       ? PX_ELEMENT_INTEGER       \
+                                                                        : PX_ELEMENT_OTHER)
+#define PX_ARG_NUMBER_OF(data)                                                                     \
+    (PX_ELEMENT_OF (data) == PX_ELEMENT_INTEGER ? PX_NUMBER_INTEGER                                \
+     : PX_ELEMENT_OF (data) != PX_ELEMENT_REAL  ? PX_NUMBER_BYTES                                  \
+     : sizeof *(data) == 4                      ? PX_NUMBER_FLOAT                                  \
+     : sizeof *(data) == 8                      ? PX_NUMBER_DOUBLE                                 \
+                                                : PX_NUMBER_BYTES)
 
 /* The description of one argument. An output `a` from a device matches the output `b` of the C function if |a - b| <=
  * absolute + relative * |b|. Infinities of the same sign match, and so do any two NaNs. */
@@ -68,7 +87,7 @@ typedef struct px_arg {
     px_arg_kind kind;
     uint32_t element_size; /* size of one element in bytes */
     uint32_t elements;     /* number of elements for each index (IN and OUT only) */
-    px_number number;      /* number type for comparing outputs (OUT and REDUCED only) */
+    px_number number;      /* number type of a VALUE, or for comparing OUT and REDUCED */
     double absolute, relative;
     px_reduce_fn *reduce; /* function that combines partial results (REDUCED only) */
 } px_arg;
@@ -103,7 +122,7 @@ typedef struct px_arg {
     }
 #define PX_VALUE(type)                                                                             \
     {                                                                                              \
-        PX_ARG_VALUE, sizeof (type), 1, PX_NUMBER_BYTES, 0, 0, NULL                                \
+        PX_ARG_VALUE, sizeof (type), 1, PX_ARG_NUMBER_OF ((__typeof__ (type) *)0), 0, 0, NULL      \
     }
 #define PX_BEGIN                                                                                   \
     {                                                                                              \
@@ -226,8 +245,8 @@ typedef struct px_range_options {
  *  Units:     An IN or OUT argument has (end - begin) x elements x element_size bytes. A SHARED argument may have any
  *             number of elements.
  *  Ownership: The caller keeps the bound memory, which the library uses until the call returns.
- *  Errors:    PX_EINVAL if a bind does not match its argument, or if `def` is not valid. Also the errors of
- *             px_branch_join ().
+ *  Errors:    PX_EINVAL if a bind does not match its argument, if a value has another type than the kernel's
+ *             parameter, or if `def` is not valid. Also the errors of px_branch_join ().
  *  Threads:   Call it only from the task itself.
  *  Since:     0.1 */
 PX_API px_err px_range_branch (px_task *task, const char *point, const px_range_def *def,

@@ -20,8 +20,9 @@
  *
  * The library splits the range along one dimension, the last by default, into chunks of whole work groups. One index of
  * that dimension is called a row. The kernel sees the indices and sizes of the whole range, and indexes whole buffers.
- * Each argument says which part of its buffer belongs to a row, so that only this part is transferred. Data that
- * many launches work on belongs in resident buffers (buffer.h).
+ * Each argument says which part of its buffer belongs to a row, so that only this part is transferred. A buffer
+ * whose indices depend on data counts as whole, whatever it declares. Data that many launches work on belongs in
+ * resident buffers (buffer.h).
  *
  * In a program with px_start () or px_main (), `task` may be NULL in this header and in buffer.h. Within a task, that
  * stands for the task. Outside of tasks, any thread may call: the calls run one at a time in one job of the default
@@ -120,12 +121,6 @@ typedef enum px_kernel_arg_kind {
         0x200, /* flag of PX_PLANES (): `per_group` has their number above its lowest bit */
 } px_kernel_arg_kind;
 
-typedef enum px_element {
-    PX_ELEMENT_OTHER,
-    PX_ELEMENT_INTEGER,
-    PX_ELEMENT_REAL,
-} px_element;
-
 /* One argument of a launch. Row r, a global index, owns `stride` elements from `first + r * stride` on, as far as the
  * buffer reaches. A work group may write only what its rows own. It may also read `halo` strides on both sides, which
  * wrap around the ends of the buffer. */
@@ -142,10 +137,6 @@ typedef struct px_kernel_arg {
     uint64_t per_group;    /* 1 = r is the group's index in the split dimension, not a row */
 } px_kernel_arg;
 
-#define PX_ELEMENT_OF(data)                                                                        \
-    (__builtin_classify_type (*(data)) == __builtin_classify_type (0.0) ? PX_ELEMENT_REAL          \
-     : __builtin_classify_type (*(data)) == __builtin_classify_type (0) ? PX_ELEMENT_INTEGER       \
-                                                                        : PX_ELEMENT_OTHER)
 #define PX_KERNEL_BUFFER(kind, data, in, out, count, stride, halo, per_group)                      \
     {                                                                                              \
         kind, PX_ELEMENT_OF (data), in, out, sizeof *(data), (uint64_t)(count),                    \
@@ -173,10 +164,11 @@ typedef struct px_kernel_arg {
 /* A buffer that any work item may write, also with atomics. The launch is then not split, and runs on one device. */
 #define PX_WHOLE_INOUT(data, count)                                                                \
     PX_KERNEL_BUFFER (PX_KERNEL_INOUT, data, NULL, data, count, 0, 0, 0)
-/* A variable that has the size of the kernel's parameter. */
+/* A variable that has the type of the kernel's parameter. Only the signedness of an integer may differ. */
 #define PX_SCALAR(variable)                                                                        \
     {                                                                                              \
-        PX_KERNEL_SCALAR, PX_ELEMENT_OTHER, &(variable), NULL, sizeof (variable), 1, 0, 0, 0, 0    \
+        PX_KERNEL_SCALAR, PX_ELEMENT_OF (&(variable)), &(variable), NULL, sizeof (variable), 1, 0, \
+            0, 0, 0                                                                                \
     }
 /* A `local` parameter with `size` bytes for each work group. */
 #define PX_LOCAL_MEMORY(size)                                                                      \

@@ -1,26 +1,27 @@
-/* A type consists of the built-in types that its name leads to, through typedefs, structs and macros. The places of
+/* A type consists of the built-in types that its name leads to, through typedefs and structs. The places of
  * struct members are not computed. Instead, a difference counts as rounding if both values are close as any of these
  * types. Small integers read as subnormal numbers or NaNs, so beside integers such values must be identical. */
 #include "device/elements.h"
 
 #include <math.h>
-#include <stdlib.h>
+#include <stdio.h>
 
 #include "device/range.h"
-#include "device/tokens.h"
 
 enum { NAMES_MAX = 256 };
 
 typedef struct type_search {
-    pxi_tokens all;
+    pxi_token_span code;
     const pxi_token *names[NAMES_MAX]; /* that the type leads to */
-    uint32_t n_names, kinds;
+    uint32_t n_names;
+    pxi_type type;
 } type_search;
 
 static uint32_t builtin_kinds (const pxi_token *token)
 {
-    static const char *const names[] = {"float", "double", "char", "uchar", "short",    "ushort",
-                                        "int",   "uint",   "long", "ulong", "unsigned", "half"};
+    static const char *const names[] = {"float",    "double", "char",   "uchar", "short",
+                                        "ushort",   "int",    "uint",   "long",  "ulong",
+                                        "unsigned", "half",   "signed", "enum"};
     pxi_token stem = *token;
     while (stem.size && strchr ("0123456789", stem.text[stem.size - 1]))
         stem.size--;
@@ -36,84 +37,76 @@ static uint32_t builtin_kinds (const pxi_token *token)
 
 static void add_name (type_search *search, const pxi_token *token)
 {
+    pxi_type *type = &search->type;
+    type->is_pointer |= pxi_token_is (token, "*");
     if (!pxi_token_is_word (token))
         return;
-    search->kinds |= builtin_kinds (token);
-    bool is_new = !builtin_kinds (token) && search->n_names < NAMES_MAX;
+    const uint32_t kinds = builtin_kinds (token);
+    if (kinds)
+        snprintf (type->name, sizeof type->name, "%.*s", (int)token->size, token->text);
+    type->kinds |= kinds;
+    bool is_new = !kinds && search->n_names < NAMES_MAX;
     for (uint32_t i = 0; i < search->n_names && is_new; i++)
         is_new = !pxi_tokens_are_same (search->names[i], token);
     if (is_new)
         search->names[search->n_names++] = token;
 }
 
-/* Return the semicolon that ends a directive or a declaration. */
-static const pxi_token *end_of (const pxi_tokens *all, const pxi_token *first)
+/* Return the semicolon that ends a declaration. */
+static const pxi_token *end_of (const pxi_token *token, const pxi_token *end)
 {
-    const pxi_token *token = first;
-    for (int depth = 0; token < all->at + all->n - 1; token++) {
+    for (int depth = 0; token < end && (depth > 0 || !pxi_token_is (token, ";")); token++)
         depth += pxi_token_is (token, "{") - pxi_token_is (token, "}");
-        if (pxi_token_is (token, ";") &&
-            (first->in_directive || (depth <= 0 && !token->in_directive)))
-            break;
-    }
     return token;
 }
 
-static bool begins_definition (const pxi_tokens *all, const pxi_token *token, const pxi_token *name)
+static bool begins_definition (const pxi_token *token, const pxi_token *end, const pxi_token *name)
 {
     if (pxi_token_is (token, "typedef"))
-        return pxi_tokens_are_same (end_of (all, token) - 1, name);
-    if (pxi_token_is (token, "struct") || pxi_token_is (token, "union"))
-        return pxi_tokens_are_same (token + 1, name) && pxi_token_is (token + 2, "{");
-    return token->is_defined && token->in_directive && pxi_tokens_are_same (token, name);
+        return pxi_tokens_are_same (end_of (token, end) - 1, name);
+    return (pxi_token_is (token, "struct") || pxi_token_is (token, "union")) &&
+           pxi_tokens_are_same (token + 1, name) && pxi_token_is (token + 2, "{");
 }
 
 static void add_definitions (type_search *search, const pxi_token *name)
 {
-    const pxi_tokens *all = &search->all;
-    for (size_t i = 0; i + 2 < all->n; i++) {
-        if (!begins_definition (all, &all->at[i], name))
+    const pxi_token *end = search->code.end;
+    for (const pxi_token *first = search->code.first; end - first > 2; first++) {
+        if (!begins_definition (first, end, name))
             continue;
-        for (const pxi_token *token = &all->at[i], *end = end_of (all, token); token < end; token++)
+        for (const pxi_token *token = first, *last = end_of (first, end); token < last; token++)
             add_name (search, token);
     }
 }
 
-static void add_parameter (type_search *search, const char *kernel, uint32_t parameter)
+pxi_type pxi_type_of (pxi_token_span code, const char *kernel, uint32_t parameter)
 {
-    const pxi_tokens *all = &search->all;
-    size_t i = 0;
-    while (i + 1 < all->n &&
-           !(pxi_token_is (&all->at[i], kernel) && pxi_token_is (&all->at[i + 1], "(")))
-        i++;
-    int depth = 0;
-    for (uint32_t index = 0; ++i < all->n;) {
-        depth += pxi_token_is (&all->at[i], "(") - pxi_token_is (&all->at[i], ")");
-        index += depth == 1 && pxi_token_is (&all->at[i], ",");
-        if (!depth)
-            break;
-        if (index == parameter)
-            add_name (search, &all->at[i]);
+    type_search search = {.code = code};
+    for (const pxi_token *name; (name = pxi_tokens_next_function (&code));) {
+        if (!pxi_token_is (name, kernel))
+            continue;
+        const pxi_token_span words = pxi_tokens_item (name + 1, code.end, parameter);
+        for (const pxi_token *token = words.first; token != words.end; token++) {
+            search.type.is_pointer |= pxi_token_is (token, "[");
+            add_name (&search, token);
+        }
     }
-}
-
-/* If macros hide the type, it may consist of any type in the source. */
-uint32_t pxi_elements_of (const pxi_source *source, uint32_t parameter)
-{
-    type_search search = {0};
-    pxi_tokens_add_options (&search.all, source->options);
-    for (const char *text = source->text; text < source->text + source->size;
-         text += strlen (text) + 1)
-        pxi_tokens_add_source (&search.all, text, strlen (text));
-    add_parameter (&search, source->kernel, parameter);
     for (uint32_t i = 0; i < search.n_names; i++)
         add_definitions (&search, search.names[i]);
-    const bool is_hidden = !search.kinds;
-    for (size_t i = 0; i < search.all.n && is_hidden; i++)
-        search.kinds |=
-            pxi_token_is_word (&search.all.at[i]) ? builtin_kinds (&search.all.at[i]) : 0;
-    free (search.all.at);
-    return search.kinds | (is_hidden ? PXI_HAS_INTEGERS : 0);
+    return search.type;
+}
+
+/* If a missing header hides the type, it may consist of any type in the source. */
+uint32_t pxi_elements_of (const pxi_source *source, uint32_t parameter)
+{
+    pxi_preprocessed code = pxi_preprocess (source);
+    const pxi_token_span all = pxi_tokens_span (&code.tokens);
+    uint32_t kinds = pxi_type_of (all, source->kernel, parameter).kinds;
+    const bool is_hidden = !kinds;
+    for (const pxi_token *token = all.first; token != all.end && is_hidden; token++)
+        kinds |= pxi_token_is_word (token) ? builtin_kinds (token) : 0;
+    pxi_preprocessed_fini (&code);
+    return kinds | (is_hidden ? PXI_HAS_INTEGERS : 0);
 }
 
 static bool is_normal (const char *bytes, size_t size)

@@ -5,19 +5,18 @@
  * the result is the least common multiple. helper/program.c refuses a kernel whose compiled size does not divide it. */
 #include "device/group.h"
 
-#include <ctype.h>
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "device/tokens.h"
+#include "device/constant.h"
 
 #define ATTRIBUTE "reqd_work_group_size"
 
 enum {
     STEPS_MAX = 256,     /* tokens visited for one expression; ends recursive macros */
     CHOICES_MAX = 64,    /* combinations of definitions that are tried */
-    VALUE_MAX = 1 << 20, /* of any operand or result, so that nothing overflows */
+    VALUE_MAX = 1 << 20, /* of a size */
 };
 
 /* ---- expressions ----------------------------------------------------------------------------- */
@@ -26,8 +25,8 @@ typedef struct group_expression {
     const pxi_tokens *all;
     uint64_t choice;    /* the definition to use for each name, as digits of a mixed radix */
     uint64_t n_choices; /* product of these radices */
-    const pxi_token *tokens[2 * STEPS_MAX + 1]; /* after expansion; a step adds at most two */
-    uint32_t n_tokens, n_steps, next;
+    pxi_token tokens[2 * STEPS_MAX]; /* after expansion; a step adds at most two */
+    uint32_t n_tokens, n_steps;
     bool failed;
 } group_expression;
 
@@ -60,73 +59,15 @@ static void expand (group_expression *to, const pxi_token *token)
         depth += pxi_token_is (token, "(") - pxi_token_is (token, ")");
         const pxi_token *name = choose (to, token);
         if (!name) {
-            to->tokens[to->n_tokens++] = token;
+            to->tokens[to->n_tokens++] = *token;
         } else if (name->in_directive) {
             expand (to, name + 1);
         } else {
-            to->tokens[to->n_tokens++] = &left;
+            to->tokens[to->n_tokens++] = left;
             expand (to, name + 2);
-            to->tokens[to->n_tokens++] = &right;
+            to->tokens[to->n_tokens++] = right;
         }
     }
-}
-
-static uint64_t literal (const pxi_token *token)
-{
-    char text[24] = "";
-    if (token->size >= sizeof text || !isdigit ((unsigned char)*token->text))
-        return UINT64_MAX;
-    memcpy (text, token->text, token->size);
-    return strtoull (text, NULL, 0);
-}
-
-/* Return the precedence of a binary operator; 0 = the token is none. */
-static int precedence (const pxi_token *token)
-{
-    if (!token)
-        return 0;
-    return pxi_token_is_any (token, "*/%") ? 3
-           : pxi_token_is_any (token, "+-")
-               ? 2
-               : pxi_token_is (token, "<<") || pxi_token_is (token, ">>");
-}
-
-static uint64_t apply (char operation, uint64_t a, uint64_t b)
-{
-    switch (operation) {
-    case '+':
-        return a + b;
-    case '-':
-        return a - b;
-    case '*':
-        return a * b;
-    case '/':
-        return b ? a / b : UINT64_MAX;
-    case '%':
-        return b ? a % b : UINT64_MAX;
-    default:
-        return b >= 32 ? UINT64_MAX : operation == '<' ? a << b : a >> b;
-    }
-}
-
-/* Evaluate by precedence climbing, as far as operators bind tighter than `above`. */
-static uint64_t evaluate (group_expression *of, int above)
-{
-    const pxi_token *token = of->tokens[of->next];
-    of->next += token != NULL;
-    uint64_t value = !token                      ? UINT64_MAX
-                     : pxi_token_is (token, "(") ? evaluate (of, 0)
-                                                 : literal (token);
-    if (token && pxi_token_is (token, "(")) {
-        of->failed |= !of->tokens[of->next] || !pxi_token_is (of->tokens[of->next], ")");
-        of->next += !of->failed;
-    }
-    while (value <= VALUE_MAX && precedence (token = of->tokens[of->next]) > above) {
-        of->next++;
-        value = apply (*token->text, value, evaluate (of, precedence (token)));
-    }
-    of->failed |= value > VALUE_MAX;
-    return value;
 }
 
 /* ---- the attribute --------------------------------------------------------------------------- */
@@ -146,9 +87,11 @@ static uint64_t items_of (const pxi_tokens *all, const pxi_token *token)
     for (uint64_t choice = 0, n_choices = 1; choice < n_choices; choice++) {
         group_expression one = {.all = all, .choice = choice, .n_choices = 1};
         expand (&one, token);
-        uint64_t value = evaluate (&one, 0);
-        bool is_known = value && !one.failed && !one.tokens[one.next];
-        n_items = common_multiple (is_known ? value : PXI_GROUP_UNKNOWN, n_items);
+        int64_t value = 0;
+        const bool is_known = !one.failed &&
+                              pxi_constant_evaluate (one.tokens, one.n_tokens, &value) &&
+                              value > 0 && value <= VALUE_MAX;
+        n_items = common_multiple (is_known ? (uint64_t)value : PXI_GROUP_UNKNOWN, n_items);
         n_choices = one.n_choices > n_choices ? one.n_choices : n_choices;
     }
     return n_items;

@@ -4,7 +4,9 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-static void add (pxi_tokens *all, const char *text, size_t size, bool in_directive)
+#include "base/prng.h"
+
+void pxi_tokens_push (pxi_tokens *all, pxi_token token)
 {
     if (all->n == all->capacity) {
         size_t capacity = 2 * all->capacity + 256;
@@ -15,12 +17,34 @@ static void add (pxi_tokens *all, const char *text, size_t size, bool in_directi
         all->at = at;
         all->capacity = capacity;
     }
-    all->at[all->n++] = (pxi_token){text, size, in_directive, false};
+    all->at[all->n++] = token;
+}
+
+static void add (pxi_tokens *all, const char *text, size_t size, bool in_directive)
+{
+    pxi_tokens_push (all, (pxi_token){.text = text, .size = size, .in_directive = in_directive});
+}
+
+static void add_end (pxi_tokens *all, bool in_directive)
+{
+    pxi_tokens_push (
+        all, (pxi_token){.text = ";", .size = 1, .in_directive = in_directive, .is_end = true});
 }
 
 static bool is_in_word (char c)
 {
     return isalnum ((unsigned char)c) || c == '_';
+}
+
+static const char *operator_end (const char *at, const char *end)
+{
+    const char *next = at + 1;
+    if (next < end && *at == '-' && *next == '>')
+        return next + 1;
+    if (next < end && *next == *at && strchr ("+-&|#", *at))
+        return next + 1;
+    next += next < end && *next == *at && strchr ("<>", *at);
+    return next + (next < end && *next == '=' && strchr ("+-*/%&|^<>=!", *at));
 }
 
 /* Return the end of the token, comment or line continuation at `at`. */
@@ -42,21 +66,27 @@ static const char *token_end (const char *at, const char *end)
     }
     while (next < end && is_in_word (*at) && is_in_word (*next))
         next++;
-    return next + (next < end && (*at == '<' || *at == '>') && *next == *at);
+    return is_in_word (*at) ? next : operator_end (at, end);
 }
 
-static void add_text (pxi_tokens *all, const char *at, const char *end, bool in_directive)
+/* Return whether the text ends within a directive. */
+static bool add_words (pxi_tokens *all, const char *at, const char *end, bool in_directive)
 {
     for (const char *next; at < end; at = next) {
         next = token_end (at, end);
         if (*at == '\n' && in_directive)
-            add (all, ";", 1, true);
+            add_end (all, true);
         in_directive = *at == '#' || (in_directive && *at != '\n');
-        bool is_comment = *at == '/' && next > at + 1;
+        bool is_comment = *at == '/' && next > at + 1 && at[1] != '=';
         if (!is_comment && *at != '\\' && !isspace ((unsigned char)*at))
             add (all, at, (size_t)(next - at), in_directive);
     }
-    add (all, ";", 1, in_directive);
+    return in_directive;
+}
+
+static void add_text (pxi_tokens *all, const char *at, const char *end, bool in_directive)
+{
+    add_end (all, add_words (all, at, end, in_directive));
 }
 
 static void mark_definitions (pxi_tokens *all, size_t first)
@@ -86,7 +116,9 @@ void pxi_tokens_add_options (pxi_tokens *all, const char *options)
         const char *value = name + strcspn (name, "= \t");
         at = value + strcspn (value, " \t");
         add (all, "define", strlen ("define"), true);
-        add (all, name, (size_t)(value - name), true);
+        add_words (all, name, value, true);
+        if (*value != '=')
+            add (all, "1", 1, true);
         add_text (all, value + (*value == '='), at, true);
     }
     mark_definitions (all, first);
@@ -100,4 +132,64 @@ bool pxi_token_is_word (const pxi_token *token)
 bool pxi_tokens_are_same (const pxi_token *a, const pxi_token *b)
 {
     return a->size == b->size && memcmp (a->text, b->text, a->size) == 0;
+}
+
+bool pxi_token_is_among (const pxi_token *token, const char *list)
+{
+    for (const char *at = list; (at = strchr (at, *token->text)) && *at; at++) {
+        if ((at == list || at[-1] == ' ') && strcspn (at, " ") == token->size &&
+            memcmp (at, token->text, token->size) == 0)
+            return true;
+    }
+    return false;
+}
+
+uint64_t pxi_token_hash (const pxi_token *token)
+{
+    uint64_t hash = 0;
+    for (size_t i = 0; i < token->size; i++)
+        hash = pxi_mix64 (hash ^ (unsigned char)token->text[i]);
+    return hash;
+}
+
+/* ---- brackets -------------------------------------------------------------------------------- */
+
+const pxi_token *pxi_tokens_item_end (const pxi_token *token, const pxi_token *end)
+{
+    for (size_t depth = 0; token < end && (depth || !pxi_token_is_any (token, ",)]}")); token++)
+        depth = depth + pxi_token_is_any (token, "([{") - pxi_token_is_any (token, ")]}");
+    return token;
+}
+
+pxi_token_span pxi_tokens_item (const pxi_token *opening, const pxi_token *end, uint32_t index)
+{
+    for (; index; index--) {
+        opening = pxi_tokens_item_end (opening + 1, end);
+        if (opening == end || !pxi_token_is (opening, ","))
+            return (pxi_token_span){0};
+    }
+    return (pxi_token_span){opening + 1, pxi_tokens_item_end (opening + 1, end)};
+}
+
+const pxi_token *pxi_tokens_closing (const pxi_token *opening, const pxi_token *end)
+{
+    const pxi_token *token = opening;
+    while (token < end && (token == opening || pxi_token_is (token, ",")))
+        token = pxi_tokens_item_end (token + 1, end);
+    return token;
+}
+
+const pxi_token *pxi_tokens_next_function (pxi_token_span *code)
+{
+    while (code->end - code->first > 2) {
+        const pxi_token *name = code->first++;
+        if (!pxi_token_is_word (name) || !pxi_token_is (name + 1, "("))
+            continue;
+        code->first = pxi_tokens_closing (name + 1, code->end);
+        if (code->end - code->first > 1 && pxi_token_is (code->first + 1, "{")) {
+            code->first = pxi_tokens_closing (code->first + 1, code->end);
+            return name;
+        }
+    }
+    return NULL;
 }

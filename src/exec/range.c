@@ -29,6 +29,8 @@
 #include "device/group.h"
 #include "device/range.h"
 #include "exec/branch.h"
+#include "exec/kernel/kernel.h"
+#include "exec/pool.h"
 #include "exec/range.h"
 #include "exec/reuse.h"
 
@@ -547,6 +549,30 @@ static bool bind_is_right (const px_arg *arg, const px_bind *bind, uint64_t n)
     }
 }
 
+static px_element element_of (const px_arg *arg)
+{
+    if (arg->kind == PX_ARG_BEGIN || arg->kind == PX_ARG_COUNT || arg->number == PX_NUMBER_INTEGER)
+        return PX_ELEMENT_INTEGER;
+    return arg->kind == PX_ARG_VALUE && arg->number ? PX_ELEMENT_REAL : PX_ELEMENT_OTHER;
+}
+
+/* Check the types of the values against the kernel. A task that is not registered is refused later. */
+static px_err check_values (px_task *task, const px_range_def *def)
+{
+    pxi_pool *pool = task->fiber->pool;
+    char why[PX_WHY_SIZE];
+    if (!def->source || pxi_pool_task_index (pool, def->function) < 0)
+        return PX_OK;
+    const pxi_signature *signature = pxi_kernel_signature (pool, def);
+    px_err err = signature ? PX_OK : PX_ENOMEM;
+    for (uint32_t i = 0; i < def->n_args && err == PX_OK; i++)
+        err = pxi_signature_check_scalar (signature, i, def->n_args, element_of (&def->args[i]),
+                                          def->args[i].element_size, why);
+    if (err == PX_EINVAL)
+        px_task_fail_at (task, "", 0, "range task '%s': %s", def->name, why);
+    return err;
+}
+
 static px_err check (px_task *task, const px_range_def *def, uint64_t n, const px_bind *binds,
                      uint32_t n_binds)
 {
@@ -575,7 +601,7 @@ static px_err check (px_task *task, const px_range_def *def, uint64_t n, const p
             i + 1, def->name, binds[i].size, (unsigned long long)n);
         return PX_EINVAL;
     }
-    return PX_OK;
+    return check_values (task, def);
 }
 
 static bool overlap (const px_bind *in, const px_bind *out)

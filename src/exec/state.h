@@ -511,6 +511,7 @@ struct pxi_pool {
         has_stale_values; /* PX_GLOBAL () variables have changed since the job shipped them */
     _Atomic uint64_t values_sum; /* their checksum at the last call from outside of tasks */
     pxi_bytes **sources;    /* by task: kernels with their headers (kernel/code.c); NULL = none */
+    pxi_bytes **signatures; /* by task: their pxi_signature; NULL = none */
     pxi_map wrong_variants; /* kernel/staged.c */
     pxi_list published;     /* kernel/published.c */
     uint8_t *range_uses;    /* by task: a pxi_rank_use */

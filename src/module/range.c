@@ -8,7 +8,7 @@ enum { ELEMENT_SIZE_MAX = 1 << 16, ELEMENTS_MAX = 1 << 20 };
 
 static const char *arg_fault (const px_arg *arg)
 {
-    static const uint32_t number_sizes[] = {0, 4, 8};
+    static const uint32_t number_sizes[] = {0, 4, 8, 1};
     if (arg->kind < PX_ARG_SHARED || arg->kind > PX_ARG_COUNT)
         return "has an unknown kind";
     if (arg->element_size == 0 || arg->element_size > ELEMENT_SIZE_MAX)
@@ -19,7 +19,8 @@ static const char *arg_fault (const px_arg *arg)
         return "is a value of more than 64 bytes: pass it as a shared buffer";
     if (arg->kind == PX_ARG_REDUCED && !arg->reduce)
         return "is a reduction, but has no reduce function";
-    if ((uint32_t)arg->number > PX_NUMBER_DOUBLE ||
+    if ((uint32_t)arg->number >
+            (arg->kind == PX_ARG_VALUE ? PX_NUMBER_INTEGER : PX_NUMBER_DOUBLE) ||
         (arg->number && arg->element_size % number_sizes[arg->number]))
         return "has an element size that does not match its number type";
     if (!(arg->absolute >= 0) || !(arg->relative >= 0))

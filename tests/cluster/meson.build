@@ -26,8 +26,8 @@ if cl_headers
   cluster_launches_cpp = has_cpp ? [executable('launches-cpp', 'programs/launches.cpp', dependencies: peerexec_dep,
     override_options: 'optimization=0')] : []
   test('cluster-launches', pytest, args: files('devices/test_launches.py'), protocol: 'tap', suite: 'cluster', timeout: 900,
-    depends: [cluster_launches, cluster_launches_cpp, example_programs['heat'], example_programs['matmul'], peerd, peer_top,
-      px_device, px_exec, px_program])
+    depends: [cluster_launches, cluster_launches_cpp, cluster_kernels_program, example_programs['heat'],
+      example_programs['matmul'], peerd, peer_top, px_device, px_exec, px_program])
   cluster_sources = executable('sources', 'programs/sources.c', dependencies: [peerexec_dep, thread_dep])
   cluster_queues = executable('queues', 'programs/queues.c', dependencies: [peerexec_dep, thread_dep])
   cluster_odd_gpu = cc.has_header('CL/cl_layer.h') ? [shared_module('odd_gpu', 'programs/odd_gpu.c', name_prefix: '')] : []

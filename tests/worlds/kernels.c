@@ -1,5 +1,6 @@
 /* A launch that a seed draws: its dimensions, work groups, offsets and split, and the types, strides and halos of its
- * buffers. One kernel uses all that these allow.
+ * buffers. One kernel uses all that these allow. With some seeds, it also swaps two distant elements of its input or
+ * output, which their declarations do not allow.
  *
  *     kernels plain|run FIRST_SEED LAST_SEED      prints a hash of the outputs of each, in plain OpenCL or peerexec */
 #include <inttypes.h>
@@ -18,6 +19,9 @@ typedef struct shape {
 
 static const char source[] =
     "typedef struct { uint split, count, stride, first, halo, skip; } shape;\n"
+    "#define LINKED(j) ((j) == table[3] ? table[4] : (j) == table[4] ? table[3] : (j))\n"
+    "#ifndef FROM\n#define FROM(j) j\n#endif\n"
+    "#ifndef TO\n#define TO(j) j\n#endif\n"
     "kernel void drawn (global const T *in, shape s, global T *out, constant uint *table,\n"
     "                   global T *both, local uint *tile, global uint *groups)\n"
     "{\n"
@@ -35,15 +39,15 @@ static const char source[] =
     "    uint i = s.first + get_global_id (s.split) * s.stride + lane;\n"
     "    for (uint k = 0; i < s.count && k <= 2 * s.halo; k++)\n"
     "        value = value * table[k % 3]\n"
-    "                + (uint) in[(i + k * s.stride + s.halo * s.stride * (s.count - 1)) % "
-    "s.count];\n"
+    "                + (uint) in[FROM ((i + k * s.stride + s.halo * s.stride * (s.count - 1)) % "
+    "s.count)];\n"
     "    tile[own] = value;\n"
     "    barrier (CLK_LOCAL_MEM_FENCE);\n"
     "    value += tile[n - 1 - own];\n"
     "    if (!own)\n"
     "        groups[group] = value;\n"
     "    if (i < s.count && value % s.skip)\n"
-    "        out[i] = value % 251;\n"
+    "        out[TO (i)] = value % 251;\n"
     "    if (i < s.count)\n"
     "        both[i] += value % 97;\n"
     "}\n";
@@ -51,6 +55,8 @@ static const char source[] =
 PX_KERNEL (of_bytes, source, "drawn", "-DT=uchar")
 PX_KERNEL (of_floats, source, "drawn", "-DT=float")
 PX_KERNEL (of_longs, source, "drawn", "-DT=ulong")
+PX_KERNEL (gathers, source, "drawn", "-DT=float -DFROM=LINKED")
+PX_KERNEL (scatters, source, "drawn", "-DT=ulong -DTO=LINKED")
 
 static uint32_t draw (uint64_t *state, uint32_t least, uint32_t most)
 {
@@ -93,13 +99,13 @@ static uint64_t hash_of (uint64_t hash, const void *bytes, size_t size)
     return hash;
 }
 
-static void fill (void *memory, size_t count, uint32_t type, uint64_t *state)
+static void fill (void *memory, size_t count, size_t size, uint64_t *state)
 {
     for (size_t i = 0; i < count; i++) {
         uint32_t value = draw (state, 0, 255);
-        if (type == 0)
+        if (size == 1)
             ((uint8_t *)memory)[i] = (uint8_t)value;
-        else if (type == 1)
+        else if (size == sizeof (float))
             ((float *)memory)[i] = (float)value;
         else
             ((uint64_t *)memory)[i] = value;
@@ -134,14 +140,16 @@ static px_err launch (px_task *task, const px_range_def *kernel, const px_ndrang
 PX_TYPED_TASK (play, uint64_t, uint64_t)
 static px_err play (px_task *task, const uint64_t *seed, uint64_t *hash)
 {
-    static const uint32_t table[] = {3, 11, 17};
-    static const size_t sizes[] = {1, 4, 8};
+    static const size_t sizes[] = {1, 4, 8, 4, 8};
     const px_range_def *const kernels[] = {PX_RANGE (of_bytes), PX_RANGE (of_floats),
-                                           PX_RANGE (of_longs)};
+                                           PX_RANGE (of_longs), PX_RANGE (gathers),
+                                           PX_RANGE (scatters)};
     uint64_t state = *seed * UINT64_C (0x9e3779b97f4a7c15);
     const px_ndrange range = draw_range (&state);
     const shape s = draw_shape (&state, &range);
-    const uint32_t type = draw (&state, 0, 2);
+    const uint32_t type = draw (&state, 0, 4);
+    const uint32_t table[] = {3, 11, 17, s.first + (s.count - s.first) / 8, s.count - 1};
+    const bool is_real = sizes[type] == sizeof (float);
     const uint64_t group_size = range.local[0] * range.local[1] * range.local[2];
     const uint64_t n_groups = range.global[0] * range.global[1] * range.global[2] / group_size;
     const size_t size = s.count * sizes[type];
@@ -149,18 +157,18 @@ static px_err play (px_task *task, const uint64_t *seed, uint64_t *hash)
     uint32_t *groups = calloc (n_groups, sizeof *groups);
     px_err err = memory && groups ? PX_OK : PX_ENOMEM;
     if (err == PX_OK) {
-        fill (memory, 3 * (size_t)s.count, type, &state);
+        fill (memory, 3 * (size_t)s.count, sizes[type], &state);
         px_kernel_arg args[] = {
             PX_ROWS_IN (memory, s.count, s.stride, s.halo),
             PX_SCALAR (s),
             PX_ROWS_OUT (memory + size, s.count, s.stride),
-            PX_WHOLE_IN (table, 3),
+            PX_WHOLE_IN (table, 5),
             PX_ROWS_INOUT (memory + 2 * size, s.count, s.stride, draw (&state, 0, 1)),
             PX_LOCAL_MEMORY (4 * group_size),
             PX_GROUPS_OUT (groups, n_groups,
                            n_groups * range.local[s.split] / range.global[s.split])};
         for (int i = 0; i < 6; i += 2) {
-            args[i].element = type == 1 ? PX_ELEMENT_REAL : PX_ELEMENT_INTEGER;
+            args[i].element = is_real ? PX_ELEMENT_REAL : PX_ELEMENT_INTEGER;
             args[i].element_size = sizes[type];
             args[i].first = s.first;
         }

@@ -134,18 +134,33 @@ static px_err take_arg (pxi_kernel_call *call, uint32_t index, const px_kernel_a
     return PX_OK;
 }
 
-/* In a launch that is not split, the kernel may use all of each buffer. */
-static void make_whole (pxi_kernel_call *call)
+/* Let the kernel use all of a buffer. */
+static void make_whole (pxi_kernel_call *call, uint32_t index)
 {
-    for (uint32_t i = 0; i < call->launch.n_args; i++) {
-        pxi_launch_arg *arg = &call->launch.args[i];
-        arg->size = pxi_launch_size (&call->launch, i);
-        call->launch.extension.planes[i] = 0;
-        arg->stride = arg->first = arg->halo = 0;
-        if (arg->kind == PXI_LAUNCH_OUT) {
-            arg->kind = PXI_LAUNCH_INOUT;
-            call->data[i] = call->outputs[i];
-        }
+    pxi_launch_arg *arg = &call->launch.args[index];
+    arg->size = pxi_launch_size (&call->launch, index);
+    call->launch.extension.planes[index] = 0;
+    arg->stride = arg->first = arg->halo = 0;
+    if (arg->kind == PXI_LAUNCH_OUT) {
+        arg->kind = PXI_LAUNCH_INOUT;
+        call->data[index] = call->outputs[index];
+    }
+}
+
+/* Make irregular inputs whole. With an irregular or whole output, the launch is not split, so all are whole. */
+static void widen (pxi_kernel_call *call, uint32_t irregular)
+{
+    pxi_launch *launch = &call->launch;
+    bool is_split = pxi_launch_is_splittable (launch);
+    for (uint32_t i = 0; i < launch->n_args; i++)
+        is_split &= !(irregular >> i & 1 &&
+                      pxi_launch_is_written (&launch->args[pxi_launch_memory_of (launch, i)]));
+    for (uint32_t i = 0; i < launch->n_args; i++) {
+        if (is_split && !(irregular >> i & 1 && launch->args[i].kind == PXI_LAUNCH_IN))
+            continue;
+        make_whole (call, i);
+        if (is_split)
+            launch->args[i].kind = PXI_LAUNCH_WHOLE;
     }
 }
 
@@ -188,9 +203,14 @@ static px_err take_aliases (pxi_kernel_call *call, uint32_t index, char *why)
     return PX_OK;
 }
 
-static px_err take_args (pxi_kernel_call *call, const px_kernel_arg *args, uint32_t n_args,
-                         char *why)
+static px_err take_args (pxi_kernel_call *call, const pxi_kernel_request *request, char *why)
 {
+    const pxi_signature *signature =
+        pxi_kernel_signature (call->task->fiber->pool, request->kernel);
+    const px_kernel_arg *args = request->args;
+    const uint32_t n_args = request->n_args;
+    if (!signature)
+        return PX_ENOMEM;
     if (n_args > PX_KERNEL_ARGS_MAX || (n_args && !args))
         return pxi_fail (PX_EINVAL, why, "a launch takes an array of at most %d arguments, not %u",
                          PX_KERNEL_ARGS_MAX, n_args);
@@ -199,6 +219,9 @@ static px_err take_args (pxi_kernel_call *call, const px_kernel_arg *args, uint3
         px_kernel_arg arg = args[i];
         PX_TRY (take_flags (call, i, &arg, why));
         PX_TRY (take_arg (call, i, &arg, why));
+        if (arg.kind == PX_KERNEL_SCALAR)
+            PX_TRY (pxi_signature_check_scalar (signature, i, n_args, arg.element, arg.element_size,
+                                                why));
     }
     if (!pxi_launch_is_valid (&call->launch, why))
         return PX_EINVAL;
@@ -216,10 +239,11 @@ static px_err take_args (pxi_kernel_call *call, const px_kernel_arg *args, uint3
         return pxi_fail (PX_EINVAL, why,
                          "no argument is an output: pass the buffers that the kernel writes with "
                          "an OUT or INOUT macro, such as PX_ROWS_OUT () or PX_BUFFER_OUT ()");
-    if (!pxi_launch_is_splittable (&call->launch))
-        make_whole (call);
+    const uint32_t irregular = pxi_signature_irregular (signature, &call->launch);
+    widen (call, 0); /* aliases are judged as they are declared */
     for (uint32_t i = 0; i < n_args; i++)
         PX_TRY (take_aliases (call, i, why));
+    widen (call, irregular);
     return PX_OK;
 }
 
@@ -247,6 +271,8 @@ static px_err run_call (const pxi_kernel_call *call)
         if (call->buffers[i])
             return pxi_buffers_launch (call);
     }
+    if (pxi_kernel_exceeds_message (call)) /* the mirrors of arrays are transferred in parts */
+        return pxi_buffers_launch (call);
     return pxi_kernel_stage (call, &(bool){false});
 }
 
@@ -265,7 +291,7 @@ px_err pxi_kernel_launch (px_task *task, const pxi_kernel_request *request, bool
     pxi_cycle_maybe_look (task);
     call.values_sum = atomic_load (&task->fiber->pool->values_sum);
     px_err err = take_call (&call, kernel, request->range, why);
-    err = err == PX_OK ? take_args (&call, request->args, request->n_args, why) : err;
+    err = err == PX_OK ? take_args (&call, request, why) : err;
     if (why[0])
         px_task_fail_at (task, "", 0, "kernel '%s': %s", kernel->name ? kernel->name : "", why);
     return err == PX_OK ? run_call (&call) : err;

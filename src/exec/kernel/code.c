@@ -1,4 +1,4 @@
-/* The source that a launch compiles. A registered kernel reads its headers once for each job. A variant
+/* The source that a launch compiles, and its signature. A registered kernel reads them once for each job. A variant
  * reads them when it is made. */
 #include <inttypes.h>
 #include <stdio.h>
@@ -19,7 +19,7 @@ static const char variant_mark[] = "variant";
 typedef struct variant {
     px_range_def def; /* first; its `file` is variant_mark */
     const px_range_def *registered;
-    pxi_bytes *source;
+    pxi_bytes *source, *signature;
     _Atomic uint32_t n_references;
 } variant;
 
@@ -78,12 +78,15 @@ px_err pxi_kernel_vary (const px_range_def *kernel, pxi_source given,
     source.size = source.text ? strlen (source.text) : 0;
     PX_TRY (check_text (source.text, why));
     PX_TRY (pack_variant (source, &packed, why));
-    variant *made = malloc (sizeof *made);
+    pxi_bytes *signature =
+        pxi_source_parse (packed, &source) ? pxi_signature_read (&source, true) : NULL;
+    variant *made = signature ? malloc (sizeof *made) : NULL;
     if (!made) {
+        pxi_bytes_release (signature);
         pxi_bytes_release (packed);
         return pxi_fail (PX_ENOMEM, why, "%s", px_err_text (PX_ENOMEM));
     }
-    *made = (variant){*kernel, kernel, packed, 1};
+    *made = (variant){*kernel, kernel, packed, signature, 1};
     made->def.file = variant_mark;
     *variant_p = &made->def;
     return PX_OK;
@@ -110,33 +113,36 @@ void px_kernel_free (const px_range_def **kernel_p)
     if (--made->n_references)
         return;
     pxi_bytes_release (made->source);
+    pxi_bytes_release (made->signature);
     free (made);
 }
 
-/* Return the pool's source of a task. If it has none yet, `fresh` becomes that. Takes `fresh`, which may be NULL. */
-static pxi_bytes *cached (pxi_pool *pool, uint32_t task, pxi_bytes *fresh)
+/* Return the entry of a task in a table of the pool. If it has none yet, `fresh` becomes that. Takes `fresh`, which may
+ * be NULL. */
+static pxi_bytes *cached (pxi_pool *pool, pxi_bytes ***table_p, uint32_t task, pxi_bytes *fresh)
 {
     pthread_mutex_lock (&pool->lock);
-    if (!pool->sources)
-        pool->sources = calloc (pool->config.module->n_tasks, sizeof (pxi_bytes *));
-    if (pool->sources && !pool->sources[task] && fresh)
-        pool->sources[task] = pxi_bytes_acquire (fresh);
-    pxi_bytes *packed = pool->sources ? pool->sources[task] : NULL;
+    if (!*table_p)
+        *table_p = calloc (pool->config.module->n_tasks, sizeof (pxi_bytes *));
+    pxi_bytes **table = *table_p;
+    if (table && !table[task] && fresh)
+        table[task] = pxi_bytes_acquire (fresh);
+    pxi_bytes *entry = table ? table[task] : NULL;
     pthread_mutex_unlock (&pool->lock);
     pxi_bytes_release (fresh);
-    return packed;
+    return entry;
 }
 
 static px_err find_headers (pxi_kernel_call *call, uint32_t task, char *why)
 {
     pxi_pool *pool = call->task->fiber->pool;
     const pxi_source source = pxi_source_of (call->def);
-    call->source = source.flags ? cached (pool, task, NULL) : NULL;
+    call->source = source.flags ? cached (pool, &pool->sources, task, NULL) : NULL;
     if (source.flags && !call->source) {
         pxi_bytes *packed;
         pxi_source_look (pool->config.module);
         PX_TRY (pxi_source_find (pool->config.module, call->def, &packed, why));
-        call->source = cached (pool, task, packed);
+        call->source = cached (pool, &pool->sources, task, packed);
         if (!call->source)
             return PX_ENOMEM;
     }
@@ -162,6 +168,31 @@ px_err pxi_kernel_find_code (pxi_kernel_call *call, const px_range_def *kernel, 
     return find_headers (call, (uint32_t)task, why);
 }
 
+/* A range task whose headers cannot be read still runs in C. */
+static pxi_bytes *read_signature (pxi_pool *pool, const px_range_def *def, uint32_t task)
+{
+    pxi_source source = pxi_source_of (def);
+    pxi_bytes *packed = pxi_bytes_acquire (cached (pool, &pool->sources, task, NULL));
+    if (source.flags && !packed)
+        pxi_source_find (pool->config.module, def, &packed, NULL);
+    if (packed)
+        pxi_source_parse (packed, &source);
+    pxi_bytes *signature = pxi_signature_read (&source, pxi_range_def_is_kernel (def));
+    pxi_bytes_release (packed);
+    return signature;
+}
+
+const pxi_signature *pxi_kernel_signature (pxi_pool *pool, const px_range_def *kernel)
+{
+    if (variant_of (kernel))
+        return pxi_bytes_data (variant_of (kernel)->signature);
+    const uint32_t task = (uint32_t)pxi_pool_task_index (pool, kernel->function);
+    pxi_bytes *known = cached (pool, &pool->signatures, task, NULL);
+    return pxi_bytes_data (
+        known ? known
+              : cached (pool, &pool->signatures, task, read_signature (pool, kernel, task)));
+}
+
 pxi_source pxi_kernel_source (const pxi_kernel_call *call)
 {
     pxi_source source;
@@ -172,4 +203,6 @@ void pxi_kernel_free_sources (pxi_pool *pool)
 {
     pxi_bytes_release_all (pool->sources, pool->sources ? pool->config.module->n_tasks : 0);
     free (pool->sources);
+    pxi_bytes_release_all (pool->signatures, pool->signatures ? pool->config.module->n_tasks : 0);
+    free (pool->signatures);
 }

@@ -3,8 +3,7 @@
 #ifndef PXI_EXEC_KERNEL_KERNEL_H
 #define PXI_EXEC_KERNEL_KERNEL_H
 
-#include "device/launch.h"
-#include "device/source.h"
+#include "device/signature.h"
 #include "exec/state.h"
 
 /* The arguments of px_kernel_launch (). */
@@ -63,6 +62,8 @@ pxi_kernel_copy *pxi_kernel_copy_new (const pxi_kernel_request *request);
 void pxi_kernel_copy_free (pxi_kernel_copy *copy); /* NULL is ignored */
 
 /* ---- staged.c ---- */
+/* Return whether a launch is not split, has to leave this pool, and does not fit into a message. */
+bool pxi_kernel_exceeds_message (const pxi_kernel_call *call);
 /* Run a launch that has memory for all its arguments. Set *has_written if outputs may have changed. */
 px_err pxi_kernel_stage (const pxi_kernel_call *call, bool *has_written);
 
@@ -100,6 +101,9 @@ bool pxi_kernel_is_variant (const px_range_def *kernel);
 const px_range_def *pxi_kernel_acquire (const px_range_def *kernel);
 /* Set the definition and the source of a call. The source lives as long as the kernel and the pool. */
 px_err pxi_kernel_find_code (pxi_kernel_call *call, const px_range_def *kernel, char *why);
+/* Return the signature of a range task, or of a kernel whose code is found. It lives as long as the kernel and the
+ * pool. NULL = out of memory. */
+const pxi_signature *pxi_kernel_signature (pxi_pool *pool, const px_range_def *kernel);
 pxi_source pxi_kernel_source (const pxi_kernel_call *call);
 void pxi_kernel_free_sources (pxi_pool *pool);
 

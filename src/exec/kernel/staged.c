@@ -214,16 +214,16 @@ static px_err copy_changing (launch_run *run)
 /* ---- sizes of chunks ------------------------------------------------------------------------- */
 
 /* Return whether any chunk with this number of rows of work groups fits the limits of inputs and results. */
-static bool fits (const launch_run *run, uint64_t n_groups)
+static bool fits (const pxi_kernel_call *call, uint64_t n_groups)
 {
-    const pxi_launch *launch = &run->call.launch;
-    const pxi_executor_config *config = &run->call.task->fiber->pool->config;
+    const pxi_launch *launch = &call->launch;
+    const pxi_executor_config *config = &call->task->fiber->pool->config;
     uint64_t input = sizeof *launch + NAMES_MAX * sizeof (px_data), result = ALIGNMENT;
     for (uint32_t i = 0; i < launch->n_args; i++) {
         const pxi_launch_arg *arg = &launch->args[i];
         uint64_t n = arg->per_group ? n_groups : n_groups * launch->local[launch->split];
         uint64_t own = arg->stride && n <= arg->size / arg->stride ? n * arg->stride : arg->size;
-        if (run->call.data[i] && (arg->kind != PXI_LAUNCH_WHOLE || arg->size <= INLINE_MAX))
+        if (call->data[i] && (arg->kind != PXI_LAUNCH_WHOLE || arg->size <= INLINE_MAX))
             input += pxi_launch_planes (launch, i) * pxi_min (own + 2 * arg->halo, arg->size) +
                      ALIGNMENT;
         result += pxi_launch_is_written (arg) ? pxi_launch_planes (launch, i) * own + ALIGNMENT : 0;
@@ -236,7 +236,7 @@ static uint64_t most_groups (const launch_run *run, uint64_t n_groups)
     uint64_t least = 0, most = n_groups;
     while (least < most) {
         uint64_t middle = most - (most - least) / 2;
-        if (fits (run, middle))
+        if (fits (&run->call, middle))
             least = middle;
         else
             most = middle - 1;
@@ -258,9 +258,14 @@ static uint64_t least_groups (const pxi_launch *launch)
 }
 
 /* Return whether the slots here can compute the launch if no chunk can leave. */
-static bool may_stay (const launch_run *run)
+static bool may_stay (const pxi_kernel_call *call)
 {
-    return run->range.def->run && !run->call.task->fiber->pool->elsewhere;
+    return call->def->run && !call->task->fiber->pool->elsewhere;
+}
+
+bool pxi_kernel_exceeds_message (const pxi_kernel_call *call)
+{
+    return !pxi_launch_is_splittable (&call->launch) && !may_stay (call) && !fits (call, 1);
 }
 
 static px_err plan_chunks (launch_run *run, char *why)
@@ -268,13 +273,13 @@ static px_err plan_chunks (launch_run *run, char *why)
     const pxi_launch *launch = &run->call.launch;
     uint64_t local = launch->local[launch->split], n_groups = launch->global[launch->split] / local;
     uint64_t each = local * run->row_items, most = most_groups (run, n_groups);
-    if (!most && !may_stay (run))
+    if (!most && !may_stay (&run->call))
         return pxi_fail (
             PX_ETOOBIG, why,
             "the data of %s exceeds the size limit of a message. For inputs, " PXI_INPUT_RAISED
             "; for outputs, " PXI_RESULT_RAISED,
             pxi_launch_is_splittable (launch) ? "one row of work groups"
-                                              : "a launch with PX_WHOLE_INOUT ()");
+                                              : "a launch that is not split");
     uint64_t least = pxi_launch_is_splittable (launch)
                          ? pxi_min (least_groups (launch), pxi_max (most, 1))
                          : n_groups;
@@ -297,7 +302,7 @@ static bool must_leave (const launch_run *run)
 /* A launch that may stay publishes its inputs only when its first chunk leaves. */
 static px_err name_inputs_early (launch_run *run, char *why)
 {
-    if (may_stay (run) || name_inputs (run))
+    if (may_stay (&run->call) || name_inputs (run))
         return PX_OK;
     if (px_task_cancelled (run->call.task))
         return PX_ECANCELLED;

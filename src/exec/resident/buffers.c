@@ -15,7 +15,7 @@ pxi_resident *pxi_resident_of (const px_task *task)
     return task->item->busy & BUSY_SET && task->trouble ? task->trouble->resident : NULL;
 }
 
-static pxi_resident *begin (px_task *task)
+pxi_resident *pxi_resident_begin (px_task *task)
 {
     pxi_resident *all = pxi_resident_of (task);
     if (all || !pxi_task_trouble (task) || !(all = calloc (1, sizeof *all)))
@@ -149,7 +149,7 @@ px_err pxi_buffer_new (px_task *task, const px_kernel_arg *shape, px_buffer *han
         return PX_EINVAL;
     }
     const uint64_t size = each * shape->count;
-    pxi_resident *all = begin (task);
+    pxi_resident *all = pxi_resident_begin (task);
     if (all && !pxi_map_size (&all->by_id))
         all->queue_err = PX_OK;
     char *replica = shape->in ? malloc (size + 1) : NULL;
@@ -242,7 +242,7 @@ px_err pxi_buffer_write (px_task *task, px_buffer handle, uint64_t first, uint64
 
 px_err pxi_buffers_enqueue (px_task *task, const pxi_kernel_request *request)
 {
-    pxi_resident *all = begin (task);
+    pxi_resident *all = pxi_resident_begin (task);
     if (!all)
         return PX_ENOMEM;
     return all->queue_err == PX_OK ? all->queue_err = pxi_kernel_launch (task, request, true)

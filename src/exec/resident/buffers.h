@@ -16,7 +16,7 @@ px_err pxi_buffer_write (px_task *task, px_buffer handle, uint64_t first, uint64
 void pxi_buffer_free (px_task *task, px_buffer handle);
 /* Return the buffer whose handle is arg->count, and fill in its element and count. NULL = the task does not have it. */
 struct pxi_buffer *pxi_buffer_describe (px_task *task, px_kernel_arg *arg);
-/* Run a launch that has a resident buffer. */
+/* Run a launch on resident buffers. Its arrays are mirrored by such buffers. */
 px_err pxi_buffers_launch (const pxi_kernel_call *call);
 /* Queue a launch without arrays. An error is returned only once here, and kept for the calls that wait. */
 px_err pxi_buffers_enqueue (px_task *task, const pxi_kernel_request *request);

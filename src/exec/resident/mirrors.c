@@ -138,9 +138,11 @@ static px_err log_launch (pxi_resident *all, const pxi_kernel_call *call)
 
 px_err pxi_buffers_launch (const pxi_kernel_call *given)
 {
-    pxi_resident *all = pxi_resident_of (given->task);
+    pxi_resident *all = pxi_resident_begin (given->task);
     pxi_kernel_call call = *given;
     px_err err = PX_OK;
+    if (!all)
+        return PX_ENOMEM;
     for (uint32_t i = 0; i < call.launch.n_args && err == PX_OK; i++) {
         if (call.buffers[i] || call.launch.args[i].kind < PXI_LAUNCH_WHOLE ||
             call.launch.extension.aliases[i])

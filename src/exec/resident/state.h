@@ -203,6 +203,8 @@ typedef struct pxi_queue_batch {
 
 /* ---- buffers.c ---- */
 pxi_resident *pxi_resident_of (const px_task *task); /* NULL = it has made no buffer */
+/* Return the state of a task, which is made if it has none. NULL = out of memory. */
+pxi_resident *pxi_resident_begin (px_task *task);
 /* Make a buffer of zeros. NULL = out of memory. */
 pxi_buffer *pxi_buffer_make (pxi_resident *all, uint64_t id, uint64_t size);
 /* Take a buffer from the program. It is destroyed when the log no longer needs it. */

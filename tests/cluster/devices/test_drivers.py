@@ -80,6 +80,32 @@ def test_a_check_is_remembered_only_for_its_data(rig, odd, is_staged):
             assert bool(done.returncode) == bool(distance) == ('beyond its halo' in done.stderr), done.stderr
 
 
+@pytest.mark.parametrize('scatters', [0, 1])
+@pytest.mark.parametrize('is_staged', [0, 1])
+def test_rare_distant_indices_give_the_right_values(rig, is_staged, scatters):
+    with rig.gpus(2, 16, 16384, 2000) as peers:
+        done = rig.run('launch', 'main', 'links', MIB, is_staged, scatters, peers=peers)
+    assert (done.stdout, done.stderr) == ('same\n', '')
+
+
+def test_a_scatter_may_exceed_the_size_of_a_message(rig):
+    done = run_here(rig, 'links', 17 * MIB, 1, 1)
+    assert (done.stdout, done.stderr) == ('same\n', '')
+
+
+@pytest.mark.parametrize('is_staged', [0, 1])
+def test_the_crashes_of_one_run_do_not_fail_another(rig, is_staged):
+    with rig.daemon('w') as peer, rig.start('launch', 'main', 'counts', 0, is_staged, peers=[peer]) as right:
+        try:
+            harness.wait_for(lambda: rig.chunks(peer), LIMIT_S)
+            wrong = rig.run('launch', 'main', 'counts', 10, 0, peers=[peer])
+            out, errors = right.communicate('\n', timeout=LIMIT_S)
+        finally:
+            right.kill()
+    assert wrong.returncode == 0 and 'died of signal' in wrong.stderr, wrong.stderr
+    assert out == 'same\n' and 'died of signal' not in errors, errors
+
+
 def test_memory_that_another_program_holds_is_not_waited_for(rig, odd):
     odd.set(free=5 * MIB)
     done = run_here(rig, 'turns', MIB, 3, 1)

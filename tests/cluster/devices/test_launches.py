@@ -9,7 +9,7 @@ import opencl
 from device_rig import LIMIT_S, NO_DEVICE, Rig
 
 CASES = ['split0', 'split1', 'split2', 'heat', 'matmul', 'sums', 'ghosts', 'strided', 'torus', 'red', 'red-c', 'marks',
-         'empty', 'histogram', 'aliased', 'linear', 'tiles', 'table']
+         'empty', 'histogram', 'aliased', 'linear', 'tiles', 'table', 'exception']
 
 
 @pytest.fixture(name='rig', params=opencl.VENDORS)
@@ -85,6 +85,30 @@ def test_without_a_device_only_a_version_in_c_runs(pocl):
     assert done.stdout == away.stdout == pocl.plain('red-c'), away.stderr
 
 
+def test_a_launch_without_a_device_names_the_cause(pocl):
+    def cause(*words, peers=()):
+        done = pocl.run(*words, 'run', 'red', peers=peers)
+        assert done.returncode == NO_DEVICE and '--px-devices' not in done.stderr, done.stderr
+        return done.stderr
+    with pocl.daemon('w') as peer:
+        assert 'may not use the hosts that have one' in cause('--px-need', 'name!=w', peers=[peer])
+    pocl.environment['OCL_ICD_VENDORS'] = str(pocl.scratch)
+    assert 'no OpenCL driver is registered' in cause('--px-devices', 'all')
+    (pocl.scratch / 'libOpenCL.so.1').touch()
+    pocl.environment['LD_LIBRARY_PATH'] = str(pocl.scratch)
+    assert 'is available: on ' in (text := cause('--px-devices', 'all')) and 'cannot load the OpenCL library' in text
+
+
+def test_a_version_in_c_gets_no_scalar_of_another_type(pocl):
+    done = pocl.run('run', 'type-c')
+    assert done.returncode and "argument 2 is a float, but the kernel's parameter has the type int" in done.stderr, done
+
+
+def test_a_range_task_gets_no_value_of_another_type(pocl):
+    done = pocl.run('kernels.all_mistyped', 100, program=pocl.build / 'tests/cluster/kernels-program')
+    assert done.returncode and 'argument 4 is an integer of 32 bits' in done.stderr, done
+
+
 def test_a_device_that_differs_from_c_is_banned(pocl):
     right = pocl.plain('red').replace('red', 'wrong-c')
     with pocl.daemon('w') as peer:
@@ -121,6 +145,7 @@ MISTAKES = {
     'many': 'number of parameters is 2, but the launch passes 3',
     'kind': "argument 1 is a scalar, but the kernel's parameter is a buffer",
     'size': "argument 2 has 8 bytes, but the kernel's parameter has another size: use a variable of its type (uint)",
+    'type': "argument 5 is an integer of 32 bits, but the kernel's parameter has the type float",
     'negative': 'argument 1 has a count, stride or halo that is negative or too large',
     'large-group': 'work groups of 128 x 128 x 1 are too large',
     'large-local': 'bytes of local memory, but the device has',

@@ -35,10 +35,11 @@ def test_px_try_runs_queued_launches(rig):
 
 
 @pytest.mark.parametrize('place', PLACES)
-@pytest.mark.parametrize('is_stale, code, words', [(0, 'PX_EINVAL', 'argument 4 has 8 bytes'),
-                                                   (1, 'PX_ESTALE', 'the resident buffer was freed')])
-def test_an_error_lasts_until_the_buffers_are_freed(rig, place, is_stale, code, words):
-    done = rig.run('--px-devices', 'all', 'enqueue', place, 'errs', is_stale)
+@pytest.mark.parametrize('mistake, code, words', [(0, 'PX_EINVAL', 'argument 4 has 8 bytes'),
+                                                  (1, 'PX_ESTALE', 'the resident buffer was freed'),
+                                                  (2, 'PX_EINVAL', 'argument 4 is a float')])
+def test_an_error_lasts_until_the_buffers_are_freed(rig, place, mistake, code, words):
+    done = rig.run('--px-devices', 'all', 'enqueue', place, 'errs', mistake)
     assert done.stdout.split() == [code, code, '5'], done.stderr
     assert place == 'task' or done.stderr.count(words) == 1, done.stderr
 

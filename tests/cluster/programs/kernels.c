@@ -106,6 +106,9 @@ PX_RANGE_TASK_AT (broken, mixed_c, mixed_args, broken_cl, "mixed", "", 3, "tests
 static const char outside_cl[] = MIXED ("", "i + (ulong) (size_t) y * 4096");
 PX_RANGE_TASK (outside, mixed_c, mixed_args, outside_cl, "mixed", 3)
 
+static const char mistyped_cl[] = "#define uint float\n" MIXED ("", "i");
+PX_RANGE_TASK (mistyped, mixed_c, mixed_args, mistyped_cl, "mixed", 3)
+
 /* The compiler must not see that it has no end. */
 static const char endless_cl[] =
     MIXED (" + (a == 7 ? x[0] : 0); while (((volatile global uint *) x)[0] "
@@ -194,6 +197,7 @@ ROOT (talks)
 ROOT (broken)
 ROOT (outside)
 ROOT (endless)
+ROOT (mistyped)
 
 /* ---- a shared input as large as the input says --------------------------------------------------- */
 

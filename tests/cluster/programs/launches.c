@@ -320,6 +320,8 @@ static px_err run_right (px_task *task, data *d, const char *name)
     if (is (name, "aliased"))
         return LAUNCH (add, line, PX_ROWS_IN (d->x, N, 1, 1), PX_ROWS_INOUT (d->x, N, 1, 0),
                        PX_SCALAR (one), PX_SCALAR (zero));
+    if (is (name, "exception"))
+        return LAUNCH (rare, line, PX_ROWS_IN (d->in, N, 1, 0), PX_ROWS_OUT (d->out, N, 1));
     if (is (name, "linear"))
         return LAUNCH (linear, exact, PX_ROWS_OUT (d->out, N, W));
     return PX_ENOTASK;
@@ -364,8 +366,13 @@ static px_err run_faulty (px_task *task, data *d, const char *name)
                                  : LAUNCH (marks, line, out, PX_SCALAR (far));
     if (is (name, "negative"))
         return LAUNCH (marks, line, PX_ROWS_OUT (d->out, -1, 1), nothing);
+    if (is (name, "type"))
+        return LAUNCH (heat, plane, in, inout, PX_SCALAR (w), PX_SCALAR (h), PX_SCALAR (one));
+    if (is (name, "type-c"))
+        return LAUNCH (red_c, plane, PX_ROWS_INOUT (d->in, N, W, 1), PX_SCALAR (d->x[1]),
+                       PX_SCALAR (h));
     if (is (name, "rare"))
-        return LAUNCH (rare, line, PX_ROWS_IN (d->in, N, 1, 0), out);
+        return LAUNCH (rare, line, PX_ROWS_IN (d->in, N, 1, 1), out);
     if (is (name, "crash"))
         return LAUNCH (crash, line, out, PX_SCALAR (far));
     if (is (name, "broken"))

@@ -28,6 +28,11 @@ static px_err last_scaled (px_task *task, const int *by, int *last)
     PX_TRY (PX_BUFFER_NEW (task, int, in.size (), in.data (), &buffer));
     const px_kernel_arg args[] = {PX_PLANES (1, PX_BUFFER_IN (buffer, 1, 0)),
                                   PX_ROWS_OUT (out.data (), out.size (), 1), PX_SCALAR (*by)};
+    const float real = 2;
+    const px_kernel_arg mistyped[] = {args[0], args[1], PX_SCALAR (real)};
+    if (*by && px_kernel_launch (task, "launches.scale", PX_RANGE (scale), &range, mistyped, 3) !=
+                   PX_EINVAL)
+        return px_task_fail (task, "a float has passed for an int");
     PX_TRY (px_kernel_launch (task, "launches.scale", *by ? PX_RANGE (scale) : PX_RANGE (throwing),
                               &range, args, 3));
     *last = out.back ();

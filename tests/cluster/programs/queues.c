@@ -2,6 +2,7 @@
  *
  *     queues launch|enqueue main|task CASE [NUMBER...] */
 #include <peerexec/peerexec.h>
+#include <poll.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,7 +24,13 @@ static const char source[] =
     "seen);\n"
     "}\n"
     "kernel void pick (global const uint *a, global const uint *at, global uint *b)\n"
-    "{ b[get_global_id (0)] = a[at[get_global_id (0)]]; }\n"
+    "{ uint i = get_global_id (0); b[i] = at[i] == i ? a[i] : a[i ^ 1 << 18]; }\n"
+    "uint link (global const uint *links) { return links[get_global_id (0)]; }\n"
+    "kernel void gather (global const uint *links, global const uint *a, global uint *b)\n"
+    "{ b[get_global_id (0)] = a[link (links)]; }\n"
+    "kernel void scatter (global const uint *links, global const uint *a, global uint *b)\n"
+    "{ b[link (links)] = a[get_global_id (0)]; }\n"
+    "kernel void count (global uint *a, ulong far) { a[get_global_id (0) + far]++; }\n"
     "kernel void spin (volatile global uint *a, uint k) { while (k == 20 && !a[get_global_id (0)]) "
     "; }\n"
     "kernel void both (global const uint *a, global const uint *b, global uint *c)\n"
@@ -33,6 +40,9 @@ PX_KERNEL (add, source, "add", "")
 PX_KERNEL (say, source, "say", "")
 PX_KERNEL (sum, source, "sum", "")
 PX_KERNEL (pick, source, "pick", "")
+PX_KERNEL (gather, source, "gather", "")
+PX_KERNEL (scatter, source, "scatter", "")
+PX_KERNEL (count, source, "count", "")
 PX_KERNEL (spin, source, "spin", "")
 PX_KERNEL (of_file, PX_SOURCE_FILE ("k.cl"), "k", "")
 PX_KERNEL (both, source, "both", "")
@@ -111,14 +121,15 @@ static px_err arrays (px_task *task, const options *given)
     return PX_OK;
 }
 
-/* A launch with a scalar of the wrong size follows 100 right ones. Print the codes of a read and a wait, then start
- * over. */
+/* MISTAKE. A launch with a wrong size, handle or type follows 100 right ones. Print the codes of a read and a wait,
+ * then start over. */
 static px_err errs (px_task *task, const options *given)
 {
     const px_ndrange range = PX_NDRANGE_1D (N, 64);
     const unsigned n = N;
     const uint64_t wrong = 0;
-    unsigned count = 0;
+    const float real = 1;
+    unsigned first = 0;
     px_buffer a, zeros;
     PX_TRY (PX_BUFFER_NEW (task, unsigned, N, NULL, &a));
     PX_TRY (PX_BUFFER_NEW (task, unsigned, N, NULL, &zeros));
@@ -127,11 +138,13 @@ static px_err errs (px_task *task, const options *given)
                                 PX_SCALAR (k)};
         if (k == 101)
             args[3] = (px_kernel_arg)PX_SCALAR (wrong);
-        if (k == 101 && given->numbers[0])
+        if (k == 101 && given->numbers[0] == 2)
+            args[3] = (px_kernel_arg)PX_SCALAR (real);
+        if (k == 101 && given->numbers[0] == 1)
             args[0].count++; /* a stale handle, which is noticed without a device */
         (void)LAUNCH (given) (task, "queues.stir", PX_RANGE (stir), &range, args, 4);
     }
-    puts (px_err_name (px_buffer_read (task, a, 0, 1, &count)));
+    puts (px_err_name (px_buffer_read (task, a, 0, 1, &first)));
     puts (px_err_name (px_kernel_wait (task)));
     px_buffer_free (task, &a);
     px_buffer_free (task, &zeros);
@@ -187,7 +200,7 @@ static px_err twice (px_task *task, const options *given)
     return PX_OK;
 }
 
-/* DISTANCE. Each element comes from one that is so far away, although no halo is declared. */
+/* DISTANCE IS_STAGED. Unless the distance is 0, each element comes from one beyond the halo. */
 static px_err picks (px_task *task, const options *given)
 {
     enum { COUNT = 1 << 19 };
@@ -197,11 +210,62 @@ static px_err picks (px_task *task, const options *given)
     for (unsigned i = 0; i < COUNT; i++)
         at[i] = (i + given->numbers[0]) % COUNT;
     PX_TRY (PX_BUFFER_NEW (task, unsigned, COUNT, NULL, &b));
-    px_kernel_arg args[] = {PX_ROWS_IN (at, COUNT, 1, 0), PX_WHOLE_IN (at, COUNT),
+    px_kernel_arg args[] = {PX_ROWS_IN (at, COUNT, 1, 1), PX_WHOLE_IN (at, COUNT),
                             PX_BUFFER_OUT (b, 1)};
     if (given->numbers[1])
         args[2] = (px_kernel_arg)PX_ROWS_OUT (out, COUNT, 1);
     return LAUNCH (given) (task, "queues.pick", PX_RANGE (pick), &range, args, 3);
+}
+
+/* SIZE IS_STAGED SCATTERS. A few elements change places with distant ones, beyond the declared rows. */
+static px_err links (px_task *task, const options *given)
+{
+    const unsigned n = given->numbers[0];
+    const px_ndrange range = PX_NDRANGE_1D (n, 64);
+    unsigned *to = calloc (3 * (size_t)n, sizeof *to), *a = to + n, *b = a + n;
+    px_buffer buffers[2];
+    if (!to)
+        return PX_ENOMEM;
+    for (unsigned i = 0; i < n; i++) {
+        to[i] = i % (n / 2) % 50021 == 30011 ? (i + n / 2) % n : i;
+        a[i] = i;
+    }
+    px_kernel_arg args[] = {PX_ROWS_IN (to, n, 1, 0), PX_ROWS_IN (a, n, 1, 0),
+                            PX_ROWS_OUT (b, n, 1)};
+    px_err err = PX_OK;
+    for (int i = 0; i < 2 && !given->numbers[1] && err == PX_OK; i++) {
+        err = PX_BUFFER_NEW (task, unsigned, n, i ? a : to, &buffers[i]);
+        args[i] = (px_kernel_arg)PX_BUFFER_IN (buffers[i], 1, 0);
+    }
+    if (err == PX_OK)
+        err = LAUNCH (given) (task, "queues.link",
+                              given->numbers[2] ? PX_RANGE (scatter) : PX_RANGE (gather), &range,
+                              args, 3);
+    if (err == PX_OK)
+        puts (memcmp (b, to, n * sizeof *b) == 0 ? "same" : "different");
+    free (to);
+    return err;
+}
+
+/* CRASHES IS_STAGED. Make so many launches that crash. With 0, count right launches until there is input. */
+static px_err counts (px_task *task, const options *given)
+{
+    const px_ndrange range = PX_NDRANGE_1D (N, 64);
+    const uint64_t far = given->numbers[0] ? UINT64_C (1) << 44 : 0;
+    unsigned values[N] = {0}, n = 0;
+    px_buffer a;
+    PX_TRY (PX_BUFFER_NEW (task, unsigned, N, NULL, &a));
+    px_kernel_arg args[] = {PX_BUFFER_INOUT (a, 1, 0), PX_SCALAR (far)};
+    if (given->numbers[1])
+        args[0] = (px_kernel_arg)PX_ROWS_INOUT (values, N, 1, 0);
+    for (; far ? n < given->numbers[0] : !poll (&(struct pollfd){.events = POLLIN}, 1, 0); n++) {
+        const px_err err = LAUNCH (given) (task, "queues.count", PX_RANGE (count), &range, args, 2);
+        if (err != (far ? PX_ENOBODY : PX_OK))
+            return PX_EFAILED;
+    }
+    PX_TRY (px_buffer_read (task, a, 0, given->numbers[1] || far ? 0 : N, values));
+    puts (values[N - 1] == n ? "same" : "different");
+    return PX_OK;
 }
 
 /* LIMIT_S. One launch never ends. Without a limit, the program ends after a line of input, and does not wait. */
@@ -234,9 +298,9 @@ static px_err removes (px_task *task, const options *given)
 static const struct {
     const char *name;
     px_err (*run) (px_task *task, const options *given);
-} cases[] = {{"turns", turns},   {"errs", errs},   {"prints", prints},
-             {"arrays", arrays}, {"sums", sums},   {"twice", twice},
-             {"picks", picks},   {"spins", spins}, {"removes", removes}};
+} cases[] = {{"turns", turns},     {"errs", errs},   {"prints", prints}, {"arrays", arrays},
+             {"sums", sums},       {"twice", twice}, {"picks", picks},   {"spins", spins},
+             {"removes", removes}, {"links", links}, {"counts", counts}};
 
 PX_TYPED_TASK (in_task, options, int)
 static px_err in_task (px_task *task, const options *given, int *unused)

@@ -260,7 +260,7 @@ static px_err edges (char **words)
     PX_TRY (PX_BUFFER_NEW (NULL, int, N, NULL, &buffer));
     PX_TRY (px_kernel_from_source (NULL, PX_RANGE (later), *words, NULL, NULL, &kernel));
     return px_kernel_launch (NULL, "sources.k", kernel, &range,
-                             &(px_kernel_arg)PX_BUFFER_INOUT (buffer, 1, 0), 1);
+                             &(px_kernel_arg)PX_BUFFER_INOUT (buffer, 1, 1), 1);
 }
 
 /* A launch has a scalar of the wrong size. The correct launches after it succeed. */
