@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include <peerexec/module.h>
 #include <peerexec/peer.h>
 
 #include "device/helper/helper.h"
@@ -12,6 +13,10 @@
 static pxi_opencl cl;
 static cl_context context;
 static cl_command_queue queue;
+/* Otherwise, the end of a job would compare the whole heap of the driver, to which these variables lead. */
+PX_SCRATCH (cl);
+PX_SCRATCH (context);
+PX_SCRATCH (queue);
 
 static void check (cl_int code, const char *what)
 {
@@ -37,6 +42,7 @@ static cl_kernel build (const px_range_def *def)
 {
     static const px_range_def *built;
     static cl_kernel kernel;
+    PX_SCRATCH (kernel);
     const char *source = def->source;
     cl_int code;
     if (built == def)
