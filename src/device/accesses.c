@@ -50,6 +50,7 @@ typedef struct operand {
 /* Branches are named by their first token. */
 typedef struct control {
     const pxi_token *branch, *guard, *loop_guard;
+    uint64_t condition; /* formula of the one that holds in this branch */
     bool in_switch, in_step;
 } control;
 
@@ -65,7 +66,7 @@ typedef struct interpreter {
     control control;
     function_call call;
     uint32_t jumps; /* that data decides, in the present loop */
-    uint32_t depth, n_steps;
+    uint32_t depth, loop_depth, n_steps;
     bool has_compared, has_failed;
     size_t n_variables, n_objects, n_functions;
     size_t first_changed; /* variable, in this pass of the present loop */
@@ -100,6 +101,17 @@ static value symbol (const pxi_token *token)
     return (value){.formula = pxi_token_is_any (token, "+0,") ? 0 : pxi_token_hash (token)};
 }
 
+static bool is_global_id (uint64_t formula)
+{
+    const pxi_token function = {.text = "get_global_id", .size = strlen ("get_global_id")};
+    for (const char *digit = "012"; *digit; digit++) {
+        const pxi_token dimension = {.text = digit, .size = 1};
+        if (formula == combine (symbol (&function), symbol (&dimension)).formula)
+            return true;
+    }
+    return false;
+}
+
 /* Add a possible value to a variable. All work items take the steps of a loop, so these keep the formula. */
 static void merge (interpreter *in, variable *to, value added)
 {
@@ -116,10 +128,19 @@ static void merge (interpreter *in, variable *to, value added)
 
 /* ---- memory ---------------------------------------------------------------------------------- */
 
+/* In `if (i == 0) out[0] = 1`, the index is i. */
+static uint64_t plain_formula (const interpreter *in, uint64_t formula)
+{
+    const uint64_t other =
+        in->control.condition - formula - symbol (&(pxi_token){.text = "==", .size = 2}).formula;
+    return is_global_id (other) ? other : formula;
+}
+
 static void record_access (interpreter *in, uint32_t buffer, value address)
 {
     pxi_accesses *found = &in->found;
     const uint32_t bit = UINT32_C (1) << buffer;
+    address.formula = plain_formula (in, address.formula);
     if (!(found->used & bit))
         found->formulas[buffer] = address.formula;
     found->used |= bit;
@@ -520,19 +541,24 @@ static void run_block (interpreter *in)
     in->n_variables = n_variables;
 }
 
-/* Run `if` or `switch`. A `continue` under a guard also guards the rest of the loop's body. */
+/* Run `if` or `switch`. A `continue` under a guard also guards the rest of the loop's body, and a `return` the rest of a
+ * function that the kernel calls. */
 static void run_branches (interpreter *in, bool is_switch)
 {
-    const bool is_guard = condition (in).is_loaded;
+    const value tested = condition (in);
+    const bool is_guard = tested.is_loaded;
     const control outer = in->control;
+    const uint32_t guarding = in->call.first_variable > OBJECTS ? CONTINUES | RETURNS : CONTINUES;
     in->control.in_switch |= is_switch;
+    in->control.condition = tested.formula;
     enter_branch (in, is_guard);
     statement (in);
+    in->control.condition = outer.condition;
     if (!is_switch && accept (in, "else")) {
         enter_branch (in, is_guard);
         statement (in);
     }
-    const pxi_token *guard = in->jumps & CONTINUES ? in->control.guard : outer.guard;
+    const pxi_token *guard = in->jumps & guarding ? in->control.guard : outer.guard;
     in->control = outer;
     in->control.guard = guard;
 }
@@ -545,6 +571,7 @@ static void repeat (interpreter *in, const pxi_token *test, const pxi_token *ste
     const uint32_t outer_jumps = in->jumps;
     size_t first_changed = in->first_changed;
     bool was_guard;
+    in->loop_depth++;
     do {
         was_guard = is_guard;
         in->first_changed = SIZE_MAX;
@@ -574,17 +601,25 @@ static void repeat (interpreter *in, const pxi_token *test, const pxi_token *ste
         is_guard |= (in->jumps & (BREAKS | RETURNS)) != 0;
         first_changed = pxi_min (first_changed, in->first_changed);
     } while (!in->has_failed && (in->first_changed < in->n_variables || is_guard != was_guard));
+    in->loop_depth--;
     in->at = end;
     in->control = outer;
     in->jumps = outer_jumps | (in->jumps & RETURNS);
     in->first_changed = first_changed;
 }
 
+/* Within an outermost loop, the earlier values of a counter that it initializes do not matter. In an inner one, the
+ * repetitions would not end. */
 static void run_loop (interpreter *in, bool is_for)
 {
     const size_t n_variables = in->n_variables;
     const pxi_token *closing = pxi_tokens_closing (in->at, in->end);
     expect (in, "(");
+    variable *counter =
+        is_for && pxi_token_is (peek (in, 1), "=") ? find_variable (in, peek (in, 0)) : NULL;
+    const variable before = counter ? *counter : (variable){0};
+    if (counter && !in->loop_depth)
+        counter->is_set = false;
     if (is_for)
         statement (in);
     const pxi_token *test = in->at;
@@ -593,6 +628,11 @@ static void run_loop (interpreter *in, bool is_for)
     in->at = closing;
     expect (in, ")");
     repeat (in, test, step, is_guard);
+    if (before.is_set && before.branch != in->control.branch) {
+        counter->value = either (counter->value, before.value);
+        counter->value.is_loaded |= in->control.guard && in->control.guard != before.guard;
+        counter->guard = before.guard;
+    }
     in->n_variables = n_variables;
 }
 
@@ -661,17 +701,6 @@ static void statement (interpreter *in)
 /* NOLINTEND(misc-no-recursion) */
 
 /* ---- the kernel ------------------------------------------------------------------------------ */
-
-static bool is_global_id (uint64_t formula)
-{
-    const pxi_token function = {.text = "get_global_id", .size = strlen ("get_global_id")};
-    for (const char *digit = "012"; *digit; digit++) {
-        const pxi_token dimension = {.text = digit, .size = 1};
-        if (formula == combine (symbol (&function), symbol (&dimension)).formula)
-            return true;
-    }
-    return false;
-}
 
 static void run_kernel (interpreter *in, const char *kernel, uint32_t buffers)
 {

@@ -68,7 +68,7 @@ pxi_bytes *pxi_snapshot_ask (pxi_snapshot *snapshot, const pxi_snapshot_question
                              uint64_t *cpu_ns);
 /* Return whether the mapped files that workers have read are unchanged. If not, set an address in one of them. */
 bool pxi_snapshot_check_files (pxi_snapshot *snapshot, uint64_t *address);
-/* Run a trial in the snapshot. Workers get no pages meanwhile. */
+/* Start a trial in the snapshot, or without a limit return the state of the last one. */
 pxi_trial_state pxi_snapshot_try (pxi_snapshot *snapshot, pxi_trial trial);
 
 #endif

@@ -397,7 +397,8 @@ static const char *print_thread_use (pxi_printer *to, const pxi_stop *stop)
         return "Let later steps run in a later loop";
     }
     if (stop->number == PXI_TRAP_NUMBER) {
-        pxi_print (to, "calls omp_get_thread_num, whose numbers do not extend to other hosts");
+        pxi_print (to, "calls omp_get_thread_num or asks OpenMP about its team, which does not "
+                       "extend to other hosts");
         return "Choose buffers by px_loop_slot (), and seeds by the item's index";
     }
     if (stop->path[0])
@@ -407,9 +408,8 @@ static const char *print_thread_use (pxi_printer *to, const pxi_stop *stop)
         pxi_print (to, "shares a thread-local variable with ");
     print_frame (to, stop->address);
     pxi_print (to, " outside the loop");
-    return "Use a reduction or an output for results, and the context for settings. Give a buffer "
-           "or generator of the "
-           "items a variable of its own";
+    return "Use a reduction or an output for results, and the context for settings. If each item "
+           "overwrites the variable first, declare it as scratch memory";
 }
 
 /* Print what the item did, and return advice. */

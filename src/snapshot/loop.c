@@ -73,6 +73,7 @@ bool pxi_loop_begin (pxi_loop *loop, const px_loop *def, size_t n_ranges)
     const uint64_t n_units = def->make_total ? pxi_min (n, n_totals) : n;
     *loop = (pxi_loop){.n_items = n, .n_units = n_units, .limit = n_units};
     pxi_sized_copy (&loop->def, sizeof loop->def, def, def->size);
+    loop->thread = (uintptr_t)__builtin_thread_pointer ();
     fegetenv (&loop->modes);
     loop->parked = def->make_total ? calloc (n_units, sizeof *loop->parked) : NULL;
     if ((def->make_total && !loop->parked) || !divide_from (loop, 0, n_ranges))

@@ -32,7 +32,8 @@ typedef struct pxi_loop {
     struct pxi_locals *locals;  /* thread-local variables that items inherit; NULL = none */
     struct pxi_slot_loan *loan; /* slot number that items inherit; NULL = none */
     uint64_t n_items, n_units;
-    fenv_t modes; /* floating-point modes of the caller */
+    uintptr_t thread; /* pointer of the caller's thread */
+    fenv_t modes;     /* floating-point modes of the caller */
     /* where the caller's frames and registers begin on its stack; 0 = the loop is serial */
     uintptr_t callers;
     pxi_units *work; /* in ascending order */

@@ -9,13 +9,18 @@
 #include "snapshot/yield.h"
 #include "snapshot/arbiter.h"
 
-/* The state of flags.c. */
-typedef struct pxi_flag_watch {
-    uint64_t due_ns, n_trials;
-    /* The current trial. */
-    pid_t child; /* 0 = there is none */
+typedef struct pxi_chunk_trial {
+    pid_t child; /* 0 = it does not run */
     size_t index;
     uint64_t began_ns;
+} pxi_chunk_trial;
+
+/* The state of flags.c. */
+typedef struct pxi_flag_watch {
+    uint64_t due_ns;       /* of the next trials */
+    uint64_t long_away_ns; /* the wait before the last thorough one */
+    pxi_chunk_trial brief, thorough;
+    const pxi_chunk_units *compared; /* is being tried in the snapshot; NULL = none is */
 } pxi_flag_watch;
 
 typedef struct pxi_round {

@@ -83,16 +83,16 @@ static void examine_threads (const pxi_call *call)
 static void choose_threads (pxi_call *call, pxi_crew *crew)
 {
     const pxi_site *site = call->site;
-    if (call->hosts.slots > 1 && site->threads == PXI_THREADS_UNKNOWN)
+    if (site->threads == PXI_THREADS_UNKNOWN)
         examine_threads (call);
-    if (call->hosts.slots == 1 || site->threads == PXI_THREADS_ANY)
+    if (site->threads == PXI_THREADS_ANY)
         return;
     const uint32_t n_threads = site->threads == PXI_THREADS_OPENMP && !call->hosts.task.pool
                                    ? pxi_openmp_threads (&site->openmp)
                                    : 1;
     call->n_unused_slots = (uint32_t)pxi_above (call->hosts.slots, n_threads);
     call->hosts.slots -= call->n_unused_slots;
-    call->crew = call->hosts.slots > 1 ? crew : NULL;
+    call->crew = n_threads > 1 ? crew : NULL;
 }
 
 static void run_in_region (void *call)

@@ -36,6 +36,7 @@ typedef struct scanner {
     pxi_page_key key;
     uint64_t began_cpu_ns;
     uint64_t n_file_pages, file_check_ns;
+    pid_t trial;
     uintptr_t changed_file; /* 0 = none */
     pxi_page_sum asked[PXI_QUESTION_PAGES];
     _Alignas(uint64_t) uint8_t file_page[PXI_PAGE], copy[PXI_PAGE];
@@ -291,8 +292,10 @@ static __attribute__ ((noinline)) void serve (const pxi_scan *scan)
             reply (self, (struct iovec[]){{&self->changed_file, sizeof self->changed_file}, {0}},
                    false);
         } else if (question.kind == PXI_ASK_TRIAL) {
+            if (request.trial.limit_ns)
+                self->trial = pxi_trial_start (scan->plan->loop, request.trial);
             pxi_trial_state state =
-                pxi_trial_poll (pxi_trial_start (scan->plan->loop, request.trial), true);
+                request.trial.limit_ns ? PXI_TRIAL_RUNS : pxi_trial_poll (self->trial, false);
             reply (self, (struct iovec[]){{&state, sizeof state}, {0}}, false);
         } else {
             send_pages (self, question.n_pages, request.answer);

@@ -109,6 +109,7 @@ pid_t pxi_trial_start (const pxi_loop *loop, pxi_trial trial)
     pxi_close_from (0);
     prctl (PR_SET_NAME, "px_trial");
     prctl (PR_SET_DUMPABLE, 0);
+    prctl (PR_SET_PDEATHSIG, SIGKILL);
     end_after (trial.limit_ns);
     filter_calls ();
     pxi_slot_call (NULL, run_units, &(units){(pxi_loop *)(uintptr_t)loop, trial});

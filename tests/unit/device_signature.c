@@ -131,6 +131,9 @@ Test (signature, follows_loaded_data_into_indices)
         {"#define GET(j) in[j]\n#define LINK at[i]", "out[i] = GET (LINK);", IN},
         {"#define LOAD(j) j = at[i]\n#define ALIAS LOAD", "int j; ALIAS (j); out[j] = 1;", OUT},
         {"#ifdef __GPU__\n#define J at[i]\n#else\n#define J i\n#endif", "out[i] = in[J];", IN},
+        {"void move (int s, int *j) { if (!s) return; *j = 7; }",
+         "int j = i; move (at[i], &j); out[i] = in[j];", IN},
+        {"", "int m = i; if (at[i]) for (m = 0; m < n; m++) {} out[i] = in[m];", IN},
         {"#include <of_the_driver.h>", "out[i] = in[i];", ALL},
         {"", "again: if (at[i++]) goto again;", ALL},
     };
@@ -151,6 +154,10 @@ Test (signature, leaves_ordinary_stencils_regular)
         {"", "int m = 0; float z = in[i]; while (z < 4 && m < n) { z *= z; m++; } out[i] = m;", 0},
         {"",
          "const int d[] = {-1, 1}; float f[2]; for (int m = 0; m < 2; m++) f[m] = in[i + d[m]];",
+         0},
+        {"",
+         "int m; if (i < n) { for (m = 0; in[i] > m;) m++; for (m = 0; m < 1; m++) out[i + m] = 1; "
+         "}",
          0},
         {"", "{ int i = at[n]; out[n] = i; } out[i] = sizeof (in[0]);", 0},
         {"", "vstore2 (vload2 (i, in) * at[i], i, out);", 0},
@@ -174,6 +181,8 @@ Test (signature, finds_exceptions_among_elementwise_accesses)
          0},
         {"", "for (int j = i; j < n; j += get_global_size (0)) out[j] += in[j];", 0},
         {"", "i = min (i, n - 1); global float *p = out + i; if (at[i]) p[0] = in[i];", 0},
+        {"", "if (i == 0) out[0] = 0; else if (i == n - 1) out[n - 1] = 0; else out[i] = in[i];",
+         0},
         {"", "out[i] = in[i + 1];", 0}, /* any sample finds this */
         {"", "out[i] = in[i % 50021 == 7 ? (i + n / 2) % n : i];", IN},
         {"", "out[i] = in[i + (i == 20) * 5000];", IN},

@@ -6,14 +6,16 @@
 #include "module/scratch.h"
 #include "module/symbols.h"
 
-enum { STUB_SIZE = 16 };
+enum { STUB_SIZE = 16, SCHEDULE_SIZE = 32 };
 #define LIBRARY_SIZE_MAX (UINT64_C (64) << 20) /* a larger one would take seconds to read */
 
 typedef struct reading {
     pxi_functions *functions;
     pxi_storage *storage;
     pxi_function **by_name;
-    pxi_function *function; /* that is being read */
+    pxi_function *function;  /* that is being read */
+    uintptr_t count_at;      /* its last call, if that was omp_get_num_threads () */
+    uint32_t first_argument; /* its first link after its last call */
 } reading;
 
 /* ---- files ------------------------------------------------------------------------------------ */
@@ -46,6 +48,7 @@ pxi_functions *pxi_functions_new (uintptr_t body)
     if (!functions)
         return NULL;
     functions->objects.code = body;
+    functions->thread = (uintptr_t)__builtin_thread_pointer ();
     pxi_objects_update (&functions->objects);
     for (pxi_object *at = functions->objects.first; at; at = at->next) {
         at->is_private = is_wanted (&functions->objects, at);
@@ -135,6 +138,8 @@ static pxi_function *imported (const reading *in, uintptr_t word, const char *na
 static void add_link (const reading *in, uintptr_t at, pxi_function *to, bool is_call)
 {
     pxi_function *from = in->function;
+    if (to && !is_call)
+        to->is_taken = true;
     if (to && to != from)
         in->functions->objects.lacks_memory |=
             !PXI_ARRAY_APPEND (from->links, from->n_links, (pxi_function_link){at, to, is_call});
@@ -154,13 +159,20 @@ static void add_key (const reading *in, uintptr_t at, uint8_t access)
                            (pxi_storage_use){at, {1, 2}, "pthread_getspecific", access});
 }
 
-/* GCC asks for the thread's number in each region that it divides, and so does Eigen. */
-static bool has_own_team (const pxi_function *function)
+/* The functions whose addresses were taken since the last call are the arguments of this one. */
+static void note_arguments (reading *in, const char *callee)
 {
-    return strstr (function->name, "._omp_fn.") || pxi_name_begins (function->name, "_ZN5Eigen");
+    static const char *const loops[] = {"px_loop_", "__peerexec_MOD_", NULL};
+    static const char *const regions[] = {"GOMP_parallel", "GOMP_task", "__kmpc_fork_call", NULL};
+    const pxi_function *from = in->function;
+    for (uint32_t i = in->first_argument; i < from->n_links; i++) {
+        from->links[i].to->is_body |= pxi_name_is_among (callee, loops);
+        from->links[i].to->is_region |=
+            i + 1 == from->n_links && pxi_name_is_among (callee, regions);
+    }
 }
 
-static void note_callee (const reading *in, uintptr_t at, const char *name)
+static void note_callee (reading *in, uintptr_t at, const char *name)
 {
     /* clang-format off */
     static const char *const locks[] = {
@@ -182,7 +194,14 @@ static void note_callee (const reading *in, uintptr_t at, const char *name)
         "pthread_cond_wait", "pthread_cond_timed", "pthread_cond_clock", "cnd_wait", "cnd_timed",
         "_ZNSt18condition_variable4wait", "_ZNSt3__118condition_variable4wait", NULL};
     static const char *const other_waits[] = {"sem_wait", "sched_yield", "thrd_yield", NULL};
+    static const char *const queries[] = {
+        "omp_get_thread_num", "omp_get_num_threads", "omp_get_max_threads", "omp_in_parallel", "omp_get_level",
+        "omp_get_active_level", "omp_get_team_size", "omp_get_ancestor_thread_num", NULL};
     /* clang-format on */
+    /* GCC begins a static schedule with these two calls. */
+    in->function->shares_work |=
+        at - in->count_at < SCHEDULE_SIZE && !strcmp (name, "omp_get_thread_num");
+    in->count_at = strcmp (name, "omp_get_num_threads") ? 0 : at;
     in->function->awaits_signal |= pxi_name_is_among (name, waits);
     in->function->may_wait |= in->function->awaits_signal || pxi_name_is_among (name, other_waits);
     if (pxi_name_is_among (name, locks))
@@ -191,7 +210,7 @@ static void note_callee (const reading *in, uintptr_t at, const char *name)
         add_trap (in, at, PXI_TRAP_UNLOCK);
     else if (pxi_name_is_among (name, signals))
         add_trap (in, at, PXI_TRAP_SIGNAL);
-    else if (pxi_name_begins (name, "omp_get_thread_num") && !has_own_team (in->function))
+    else if (pxi_name_is_among (name, queries))
         add_trap (in, at, PXI_TRAP_NUMBER);
     else if (!strcmp (name, "pthread_getspecific") || !strcmp (name, "tss_get"))
         add_key (in, at, PXI_ACCESS_READ);
@@ -201,7 +220,7 @@ static void note_callee (const reading *in, uintptr_t at, const char *name)
         in->function->shares_work |= pxi_name_is_among (name, directives);
 }
 
-static void read_call (const reading *in, const pxi_instruction *one)
+static void read_call (reading *in, const pxi_instruction *one)
 {
     const bool may_be_stub =
         pxi_segment_at (&in->function->object->info, PT_LOAD, one->target) &&
@@ -212,17 +231,19 @@ static void read_call (const reading *in, const pxi_instruction *one)
     pxi_function *to =
         name ? imported (in, word, name) : pxi_function_at (in->functions, one->target);
     in->function->has_computed_call |= !name && !one->target;
+    note_arguments (in, name ? name : to ? to->name : "");
     add_link (in, one->at, to, true);
+    in->first_argument = in->function->n_links;
     if (name || (to && (pxi_name_begins (to->name, "omp_") || pxi_name_begins (to->name, "GOMP_"))))
         note_callee (in, one->at, name ? name : to->name);
 }
 
-static void read_instruction (const reading *in, const pxi_instruction *one)
+static void read_instruction (reading *in, const pxi_instruction *one)
 {
     pxi_function *function = in->function;
     const bool is_within = one->target >= function->at && one->target < function->end;
     function->has_loop |= one->flow == PXI_FLOW_BRANCH && is_within && one->target <= one->at;
-    if (one->is_exchange)
+    if (one->is_exchange && one->size < sizeof (double)) /* else it is an atomic sum, as a rule */
         add_trap (in, one->at, PXI_TRAP_EXCHANGE);
     if (one->flow != PXI_FLOW_NEXT && one->flow != PXI_FLOW_RETURN && !is_within) {
         read_call (in, one);
@@ -242,6 +263,9 @@ static void read_function (reading *in, pxi_function *function)
     bool has_storage = false;
     pxi_instruction one = {.next = function->at};
     in->function = function;
+    in->first_argument = 0;
+    function->is_region |=
+        strstr (function->name, "._omp_fn.") || strstr (function->name, ".omp_outlined");
     while (one.next < function->end && !function->is_unread) {
         function->is_unread = !pxi_code_decode (one.next, function->end, &one);
         if (function->is_unread)
@@ -276,6 +300,31 @@ static bool add_object (reading *in, pxi_object *object)
     return pxi_storage_add (in->storage, object, &symbols);
 }
 
+/* Tables of virtual functions are among the initialized data, or among the constants if their addresses are fixed. */
+PXI_UNCHECKED static void read_tables (reading *in, const pxi_object *object)
+{
+    const pxi_functions *functions = in->functions;
+    in->function = &(pxi_function){.object = object};
+    PXI_EACH_OF (part, object->info.dlpi_phdr, object->info.dlpi_phnum) {
+        const uintptr_t begin = object->info.dlpi_addr + part->p_vaddr;
+        if (part->p_type != PT_LOAD || (object->info.dlpi_addr && !(part->p_flags & PF_W)))
+            continue;
+        for (uintptr_t at = begin + -begin % sizeof at; at + sizeof at <= begin + part->p_filesz;
+             at += sizeof at) {
+            const uintptr_t word = *(const volatile uintptr_t *)at;
+            pxi_function *found =
+                word >= functions->all->at && word <= functions->all[functions->n - 1].at
+                    ? function_from (in, word)
+                    : NULL;
+            if (!found || import_at (in, at))
+                continue;
+            found->is_taken = true;
+            found->is_in_variable |= pxi_object_is_writable (object, at);
+        }
+    }
+    in->function = NULL;
+}
+
 bool pxi_functions_read (pxi_functions *functions)
 {
     reading in = {functions, .storage = pxi_storage_new ()};
@@ -292,6 +341,10 @@ bool pxi_functions_read (pxi_functions *functions)
         qsort ((void *)in.by_name, functions->n, sizeof (pxi_function *), by_name);
         PXI_EACH_OF (at, functions->all, functions->n)
             read_function (&in, at);
+        for (const pxi_object *at = functions->objects.first; at; at = at->next) {
+            if (at->is_private)
+                read_tables (&in, at);
+        }
     }
     has_memory = in.by_name && !functions->objects.lacks_memory;
     free ((void *)in.by_name);

@@ -35,15 +35,19 @@ struct pxi_function {
     const pxi_object *object;
     pxi_function_link *links;
     pxi_storage_use *uses;
-    pxi_function_trap *traps; /* all but PXI_TRAP_VARIABLE */
+    pxi_function_trap *traps; /* all but those of variables */
     uint32_t n_links, n_uses, n_traps;
     bool has_loop, has_computed_call, is_unread, shares_work, may_wait, awaits_signal;
-    uint8_t sets; /* for traps.c */
+    bool is_taken;           /* code or data has its address */
+    bool is_in_variable;     /* a variable has, and not only a table of virtual functions */
+    bool is_region, is_body; /* it is passed to OpenMP, or to a loop of peerexec */
+    uint16_t sets;           /* for traps.c */
 };
 
 typedef struct pxi_functions {
     pxi_objects objects;
     uint64_t files;    /* as in pxi_traps */
+    uintptr_t thread;  /* pointer of the thread that has read them */
     pxi_function *all; /* in ascending order */
     size_t n;
     pxi_elf_table *tables; /* that hold the names of variables */
@@ -63,6 +67,13 @@ static inline bool pxi_name_is_among (const char *name, const char *const *prefi
     while (*prefixes && !pxi_name_begins (name, *prefixes))
         prefixes++;
     return *prefixes != NULL;
+}
+
+/* Return whether a function is one of the templates of the C++ headers. */
+static inline bool pxi_function_is_of_headers (const pxi_function *function)
+{
+    static const char *const prefixes[] = {"_ZN2px", "_ZNK2px", "_ZZN2px", "_ZZNK2px", NULL};
+    return pxi_name_is_among (function->name, prefixes);
 }
 
 /* ---- functions.c ---- */

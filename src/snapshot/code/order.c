@@ -77,12 +77,6 @@ static void walk_path (walk *of, paths *in, uintptr_t at)
 }
 
 /* The templates of the C++ headers call the body for a range of items, which is never empty. */
-static bool is_of_headers (const pxi_function *function)
-{
-    static const char *const prefixes[] = {"_ZN2px", "_ZNK2px", "_ZZN2px", "_ZZNK2px", NULL};
-    return pxi_name_is_among (function->name, prefixes);
-}
-
 static unsigned walk_function (walk *of, const pxi_function *function, unsigned depth)
 {
     paths in = {function, depth, .is_seen = calloc (function->end - function->at, sizeof (bool))};
@@ -94,7 +88,7 @@ static unsigned walk_function (walk *of, const pxi_function *function, unsigned 
         walk_path (of, &in, in.pending[--in.n_pending]);
     free (in.pending);
     free (in.is_seen);
-    return in.has_setter && is_of_headers (function) ? in.found & READS : in.found;
+    return in.has_setter && pxi_function_is_of_headers (function) ? in.found & READS : in.found;
 }
 
 bool pxi_function_sets_first (const pxi_function *function, pxi_extent bytes, bool is_needed)

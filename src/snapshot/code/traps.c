@@ -3,7 +3,8 @@
  *
  * That code is what the program calls besides the body: from main (), from the functions that start the loop, and from
  * OpenMP's regions. A function that is only called through pointers does not count, since it may be the body of another
- * loop with the same buffer. Nor does a function that items call too, unless it hands the variable to its caller. */
+ * loop with the same buffer. Nor does a function that serial code shares with the items, unless it hands the variable
+ * to its caller. */
 #include "snapshot/code/functions.h"
 
 #include <sys/auxv.h>
@@ -15,13 +16,14 @@
 
 /* The sets of functions. */
 enum {
-    INSIDE = 1,    /* the body leads to it */
-    CALLED = 2,    /* by calls alone */
-    OUTSIDE = 4,   /* the program calls it besides the body */
-    IN_REGION = 8, /* an OpenMP region calls it */
-    SUPPORT = 16,  /* an allocator or a runtime calls it */
-    STARTS = 32,   /* it starts the loop */
-    VISITED = 64,  /* in the search for accessors */
+    INSIDE = 1,     /* the body leads to it */
+    CALLED = 2,     /* by calls alone */
+    POSSIBLE = 4,   /* items may reach it, also through pointers */
+    OUTSIDE = 8,    /* the program calls it besides the body */
+    IN_REGION = 16, /* an OpenMP region outside the loop calls it */
+    SUPPORT = 32,   /* an allocator or a runtime calls it */
+    STARTS = 64,    /* it starts the loop */
+    VISITED = 128,  /* in the search for accessors */
 };
 
 typedef struct foreign_use {
@@ -42,14 +44,15 @@ typedef struct search {
 
 /* ---- sets ------------------------------------------------------------------------------------- */
 
-/* In a stripped file, a region looks like any other function whose address is taken. */
-static bool follows (const search *in, const pxi_function_link *link, uint8_t set)
+/* A stripped file may have regions that are not recognised as such. */
+static bool follows (const search *in, const pxi_function_link *link, uint16_t set)
 {
     return link->is_call || set == INSIDE ||
-           ((set & (OUTSIDE | IN_REGION)) && link->to->object->is_stripped && link->to != in->body);
+           (set == IN_REGION && link->to->object->is_stripped && link->to != in->body &&
+            !link->to->is_body);
 }
 
-static void add_reached (const search *in, pxi_function *first, uint8_t set)
+static void add_reached (const search *in, pxi_function *first, uint16_t set)
 {
     size_t n = 0;
     if (!first || (first->sets & set))
@@ -91,26 +94,70 @@ static void find_starters (const search *in)
 
 static bool is_support (const char *name)
 {
-    static const char *const prefixes[] = {"je_",   "mi_",   "tc_",     "scalable_", "__cxa_",
-                                           "GOMP_", "gomp_", "__libc_", "_gfortran", NULL};
-    return !strcmp (name, "malloc") || !strcmp (name, "free") || pxi_name_is_among (name, prefixes);
+    static const char *const runtimes[] = {"__cxa_",  "GOMP_",     "gomp_",
+                                           "__libc_", "_gfortran", NULL};
+    static const char *const allocators[] = {"je_", "mi_", "tc_", "scalable_", NULL};
+    const char *plain = pxi_name_is_among (name, allocators) ? strchr (name, '_') + 1 : name;
+    return !strcmp (plain, "malloc") || !strcmp (plain, "free") ||
+           pxi_name_is_among (name, runtimes);
 }
 
+static bool calls_through_pointers (const search *in, uint16_t set)
+{
+    PXI_EACH_OF (at, in->functions->all, in->functions->n) {
+        if ((at->sets & set) && (at->has_computed_call || at->is_unread))
+            return true;
+    }
+    return false;
+}
+
+/* The callback of a region may be any function whose address the program takes, and which is no part of a loop. */
+static void add_callback (const search *in, pxi_function *function)
+{
+    if (!(function->sets & (INSIDE | STARTS)) && !function->is_body &&
+        !pxi_function_is_of_headers (function))
+        add_reached (in, function, IN_REGION);
+}
+
+static void find_outside (const search *in)
+{
+    find_starters (in);
+    PXI_EACH_OF (at, in->functions->all, in->functions->n) {
+        const bool is_root =
+            (at->sets & STARTS) || !strcmp (at->name, "main") || at->at == getauxval (AT_ENTRY);
+        if (is_root)
+            add_reached (in, at, OUTSIDE);
+        if ((at->is_region && !(at->sets & INSIDE)) || (is_root && at->object->is_stripped))
+            add_reached (in, at, IN_REGION);
+    }
+    const bool has_callbacks = calls_through_pointers (in, IN_REGION);
+    PXI_EACH_OF (at, in->functions->all, has_callbacks ? in->functions->n : 0) {
+        const bool is_serial =
+            (at->sets & (OUTSIDE | INSIDE)) == OUTSIDE && !pxi_function_is_of_headers (at);
+        if (at->is_in_variable)
+            add_callback (in, at);
+        PXI_EACH_OF (link, at->links, is_serial ? at->n_links : 0) {
+            if (!link->is_call)
+                add_callback (in, link->to);
+        }
+    }
+}
+
+/* A library's functions can also be found by their names. */
 static void find_sets (const search *in)
 {
     PXI_EACH_OF (at, in->functions->all, in->functions->n)
         at->sets = 0;
     add_reached (in, in->body, INSIDE);
     add_reached (in, in->body, CALLED);
-    find_starters (in);
+    find_outside (in);
+    const bool has_pointers = !in->body || calls_through_pointers (in, INSIDE);
     PXI_EACH_OF (at, in->functions->all, in->functions->n) {
-        const bool is_region = strstr (at->name, "._omp_fn.") || strstr (at->name, ".omp_outlined");
-        const bool is_root =
-            (at->sets & STARTS) || !strcmp (at->name, "main") || at->at == getauxval (AT_ENTRY);
-        if ((is_region && !(at->sets & INSIDE)) || (is_root && at->object->is_stripped))
-            add_reached (in, at, IN_REGION);
-        if ((is_region && !(at->sets & INSIDE)) || is_root)
-            add_reached (in, at, OUTSIDE);
+        const bool has_pointer =
+            at->is_taken || (*at->object->info.dlpi_name && !(at->sets & (OUTSIDE | IN_REGION)));
+        if ((at->sets & INSIDE) ||
+            (has_pointers && has_pointer && !at->is_region && !(at->sets & STARTS)))
+            add_reached (in, at, POSSIBLE);
         if (is_support (at->name) && !at->object->is_stripped)
             add_reached (in, at, SUPPORT);
     }
@@ -158,7 +205,7 @@ static bool is_getter (const search *in, const pxi_function *function)
     return function->n_uses && in->body && function->object == in->body->object;
 }
 
-/* Regions come first, because only the first user of an accessor is found. */
+/* Regions come first, because a use gets only its first partner. A getter may be called by one. */
 static void find_foreign_uses (search *in)
 {
     PXI_EACH_OF (at, in->functions->all, in->functions->n) {
@@ -166,11 +213,13 @@ static void find_foreign_uses (search *in)
             add_foreign (in, use, NULL);
     }
     PXI_EACH_OF (at, in->functions->all, in->functions->n) {
-        if ((at->sets & (INSIDE | IN_REGION)) == IN_REGION)
-            add_user (in, at);
+        if (!(at->sets & (INSIDE | OUTSIDE)) && is_getter (in, at))
+            at->sets |= IN_REGION;
+        PXI_EACH_OF (use, at->uses, at->sets & IN_REGION ? at->n_uses : 0)
+            add_foreign (in, use, at);
     }
     PXI_EACH_OF (at, in->functions->all, in->functions->n) {
-        if (!(at->sets & (INSIDE | IN_REGION)) && ((at->sets & OUTSIDE) || is_getter (in, at)))
+        if ((at->sets & (INSIDE | OUTSIDE)) == OUTSIDE)
             add_user (in, at);
     }
 }
@@ -192,20 +241,24 @@ static const pxi_function *find_partner (const search *in, const pxi_function *f
                                          const pxi_storage_use *use)
 {
     const pxi_function *partner = NULL;
-    bool is_read = false;
+    bool is_read = false, is_result = false;
     PXI_EACH_OF (at, in->foreign, in->n_foreign) {
         const uint8_t access = overlap (at->use->bytes, use->bytes) ? at->use->access : 0;
         if (access && !at->user)
             return NULL;
-        if (!access || (at->user == function && !pxi_function_exposes (function, at->use)))
+        if (!access || (at->user == function && !(function->sets & IN_REGION) &&
+                        !pxi_function_exposes (function, at->use)))
             continue;
         is_read |= access & PXI_ACCESS_READ;
+        is_result = is_result || ((access & PXI_ACCESS_READ) &&
+                                  (at->user->sets & (IN_REGION | INSIDE)) == IN_REGION &&
+                                  !pxi_function_sets_first (at->user, use->bytes, false));
         if (!partner && (((access & PXI_ACCESS_READ) && (use->access & PXI_ACCESS_WRITE)) ||
                          ((access & PXI_ACCESS_WRITE) && (use->access & PXI_ACCESS_READ))))
             partner = at->user;
     }
-    /* A variable that only some items set, and that is read afterwards, is a result. */
-    return partner && is_stored_inside (in, use->bytes) &&
+    /* A variable that only some items set, and that serial code reads, is a result too. */
+    return partner && !is_result && is_stored_inside (in, use->bytes) &&
                    pxi_function_sets_first (in->body, use->bytes, is_read)
                ? NULL
                : partner;
@@ -227,14 +280,22 @@ static void set_name (pxi_trap *trap, const char *symbol)
     pxi_format (trap->name, sizeof trap->name, "%s", colon ? colon + 1 : name);
 }
 
+/* GCC asks for the thread's number in each region that it divides, and so does Eigen. */
+static bool has_own_team (const pxi_function *function)
+{
+    return function->is_region || pxi_name_begins (function->name, "_ZN5Eigen");
+}
+
 static void add_traps_of (search *in, const pxi_function *function)
 {
     pxi_traps *to = in->traps;
-    to->shares_work |= function->shares_work && (function->sets & CALLED);
+    to->shares_work |= function->shares_work && !has_own_team (function);
     to->may_wait |= function->may_wait && (function->sets & INSIDE);
     PXI_EACH_OF (at, function->traps, function->n_traps) {
-        if (at->kind != PXI_TRAP_SIGNAL || in->awaits_signal)
-            add_trap (in, &(pxi_trap){at->at, .kind = at->kind});
+        if ((at->kind == PXI_TRAP_SIGNAL && !in->awaits_signal) ||
+            (at->kind == PXI_TRAP_NUMBER && has_own_team (function)))
+            continue;
+        add_trap (in, &(pxi_trap){at->at, .kind = at->kind});
         to->needs_openmp |= at->kind == PXI_TRAP_NUMBER;
     }
     uintptr_t last = 0;
@@ -242,15 +303,16 @@ static void add_traps_of (search *in, const pxi_function *function)
         const pxi_function *partner = use->at != last ? find_partner (in, function, use) : NULL;
         if (!partner)
             continue;
-        pxi_trap trap = {last = use->at, PXI_TRAP_VARIABLE, .user = partner->at};
+        pxi_trap trap = {last = use->at,
+                         partner->sets & IN_REGION ? PXI_TRAP_VARIABLE : PXI_TRAP_CALLERS_VARIABLE,
+                         .user = partner->at, .distance = use->bytes.begin - in->functions->thread};
         if (use->name)
             set_name (&trap, use->name);
         add_trap (in, &trap);
-        to->needs_openmp |= !(partner->sets & OUTSIDE) || (partner->sets & IN_REGION);
+        to->needs_openmp |= trap.kind == PXI_TRAP_VARIABLE;
     }
 }
 
-/* Items that call through pointers may reach any function. */
 static bool find (const pxi_functions *functions, pxi_traps *traps)
 {
     search in = {functions, pxi_function_at (functions, traps->body),
@@ -260,13 +322,10 @@ static bool find (const pxi_functions *functions, pxi_traps *traps)
         return false;
     find_sets (&in);
     find_foreign_uses (&in);
-    bool reaches_all = !in.body;
-    PXI_EACH_OF (at, functions->all, functions->n) {
-        reaches_all |= (at->sets & INSIDE) && (at->has_computed_call || at->is_unread);
+    PXI_EACH_OF (at, functions->all, functions->n)
         in.awaits_signal |= (at->sets & INSIDE) && at->awaits_signal;
-    }
     PXI_EACH_OF (at, functions->all, functions->n) {
-        if (!(at->sets & (SUPPORT | STARTS)) && (reaches_all || (at->sets & INSIDE)))
+        if ((at->sets & (POSSIBLE | SUPPORT)) == POSSIBLE)
             add_traps_of (&in, at);
     }
     traps->needs_openmp |= in.body && in.body->is_unread;

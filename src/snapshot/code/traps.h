@@ -9,9 +9,10 @@
 #include <stdint.h>
 
 typedef enum pxi_trap_kind {
-    PXI_TRAP_VARIABLE, /* uses a thread-local variable that it shares with code outside the loop */
-    PXI_TRAP_NUMBER,   /* calls omp_get_thread_num () */
-    PXI_TRAP_SIGNAL,   /* wakes other items, which wait for a condition variable */
+    PXI_TRAP_VARIABLE, /* uses a thread-local variable that it shares with a region outside the loop */
+    PXI_TRAP_CALLERS_VARIABLE, /* or with serial code */
+    PXI_TRAP_NUMBER,           /* asks OpenMP about its thread or team */
+    PXI_TRAP_SIGNAL,           /* wakes other items, which wait for a condition variable */
     PXI_TRAP_LOCK,
     PXI_TRAP_UNLOCK,
     PXI_TRAP_EXCHANGE, /* may take a spin lock, whose release is an ordinary store */
@@ -22,8 +23,9 @@ enum { PXI_TRAP_NAME_SIZE = 80 };
 typedef struct pxi_trap {
     uintptr_t at;
     pxi_trap_kind kind;
-    /* For PXI_TRAP_VARIABLE. */
+    /* For variables. */
     uintptr_t user;                /* a function outside the loop */
+    uintptr_t distance;            /* from the thread pointer */
     char name[PXI_TRAP_NAME_SIZE]; /* "" = the file has none */
 } pxi_trap;
 

@@ -15,7 +15,8 @@ enum { BREAKPOINT = 0xcc, TRAP_FLAG = 0x100 };
 /* Locks are watched for a moment, and then for a part of the sandbox's time. No clock counts the kernel's part of a
  * step. */
 enum { FREE_NS = 4000000, TIME_PARTS = 32, SIGNALS_NS = 10000 };
-enum { LOCK_STEPS_MAX = 512, EXCHANGE_STEPS_MAX = 64 }; /* for one critical section */
+/* for one critical section, among the first of a sandbox or later */
+enum { FIRST_STEPS_MAX = 4096, LOCK_STEPS_MAX = 512, EXCHANGE_STEPS_MAX = 64 };
 
 typedef struct breakpoint {
     const pxi_trap *trap;
@@ -66,6 +67,24 @@ static bool has_outputs (void)
     return false;
 }
 
+/* Serial code shares a variable only with the caller's thread. If other local threads run items too, a sandbox is like
+ * one of them. */
+static bool is_exempt (const pxi_trap *trap)
+{
+    if (trap->kind > PXI_TRAP_CALLERS_VARIABLE)
+        return false;
+    for (const pxi_loop *loop = SANDBOX->loop; loop; loop = loop->outer) {
+        PXI_EACH_MEMORY (at, &loop->def) {
+            if (at->kind == PX_MEMORY_SCRATCH &&
+                loop->thread + trap->distance - (uintptr_t)at->address < at->size)
+                return true;
+        }
+        if (!loop->outer && !loop->is_ordered && trap->kind == PXI_TRAP_CALLERS_VARIABLE)
+            return true;
+    }
+    return false;
+}
+
 void pxi_traps_start (void)
 {
     const pxi_snapshot_plan *plan = SANDBOX->plan;
@@ -73,7 +92,8 @@ void pxi_traps_start (void)
     for (size_t i = 0; i < plan->n_traps; i++) {
         const pxi_trap *trap = &plan->traps[i];
         const breakpoint one = {trap, trap->at, .is_lock = trap->kind >= PXI_TRAP_LOCK};
-        *(breakpoint *)pxi_sandbox_grow (&SANDBOX->breakpoints, sizeof one) = one;
+        if (!is_exempt (trap))
+            *(breakpoint *)pxi_sandbox_grow (&SANDBOX->breakpoints, sizeof one) = one;
     }
     SANDBOX->locks.has_outputs = plan->n_traps && has_outputs ();
     SANDBOX->locks.is_updating = false;
@@ -235,9 +255,9 @@ static void count_lock (pxi_trap_kind kind)
     if (self->selected != all->chunk.begin + 1)
         select_foreign_pages ();
     self->selected = all->chunk.begin + 1;
+    const uint64_t n_max = self->n_steps < LOCK_STEPS_MAX ? FIRST_STEPS_MAX : LOCK_STEPS_MAX;
     if (!self->depth++)
-        self->last_step =
-            self->n_steps + (kind == PXI_TRAP_LOCK ? LOCK_STEPS_MAX : EXCHANGE_STEPS_MAX);
+        self->last_step = self->n_steps + (kind == PXI_TRAP_LOCK ? n_max : EXCHANGE_STEPS_MAX);
 }
 
 static bool meet_breakpoint (ucontext_t *context)

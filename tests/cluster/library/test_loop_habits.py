@@ -14,10 +14,12 @@ ITEMS = 16
 ALONE = '--px-cluster', 'none'
 SHARED = {
     'habits.c': 'numbered_buffers orphaned_directive total maximum rare_store array accessor pointer lazy_total '
-                'setting specific reads_under_mutex reads_under_spin_lock reads_in_critical reads_anywhere'.split(),
+                'setting specific reads_under_mutex reads_under_spin_lock reads_in_critical reads_anywhere '
+                'orphaned_without_barrier team_size function_of_both callback last_value'.split(),
     'habits.cpp': 'collected seeded_by_region virtual_total reads_under_mutex'.split()}
 INDEPENDENT = {
-    'habits.c': 'overwritten buffer_also_used_serially buffer_of_two_loops seeded_by_thread locks_own_output'.split(),
+    'habits.c': 'overwritten buffer_also_used_serially buffer_of_two_loops seeded_by_thread locks_own_output '
+                'generator_also_used_serially declared_workspace'.split(),
     'habits.cpp': 'scratch_vector seeded_by_item seeded_by_thread locks_own_output'.split()}
 LIBRARY = '-O2 -fPIC -shared'
 BUILDS = [
@@ -71,12 +73,8 @@ def test_items_that_share_state_give_the_answer_of_openmp(make, remote, compiler
 
 @pytest.mark.parametrize('compiler, name, flags', [one for one in BUILDS if '-s' not in one[2].split()])
 def test_buffers_generators_and_harmless_locks_stay_remote(make, remote, compiler, name, flags):
-    # With -fPIC, even a store begins with a call for the variable's address. In a library, the end of one buffer also
-    # looks like the offset of another variable.
-    local = {'overwritten'} if '-fPIC' in flags else set()
-    local |= {'buffer_of_two_loops'} if flags == LIBRARY else set()
-    cases = [case for case in INDEPENDENT[name] if case not in local]
-    assert outcomes(make(compiler, name, flags), cases, *remote) == (dict.fromkeys(cases, ITEMS), '')
+    cases = INDEPENDENT[name]
+    assert outcomes(make(compiler, name, flags), cases, *remote, '--px-slots', 2) == (dict.fromkeys(cases, ITEMS), '')
 
 
 @pytest.mark.parametrize('case, cause', [
@@ -85,6 +83,13 @@ def test_buffers_generators_and_harmless_locks_stay_remote(make, remote, compile
     ('reads_under_mutex', r"takes a lock, and reads the output of item \d+ in the variable 'results'")])
 def test_a_warning_names_the_cause(make, remote, case, cause):
     assert re.search(cause, outcomes(make(*BUILDS[0]), [case], *remote)[1])
+
+
+def test_one_local_thread_shares_its_variables_with_serial_code(make, remote):
+    _, warnings = outcomes(make(*BUILDS[0]), ['serial_total'], *remote, '--px-slots', 1)
+    assert "variable 'callers_total'" in warnings, warnings
+    cases = ['overwritten', 'buffer_also_used_serially']
+    assert outcomes(make(*BUILDS[1]), cases, *remote, '--px-slots', 1) == (dict.fromkeys(cases, ITEMS), '')
 
 
 def test_thread_numbers_are_right_where_openmp_has_no_team(make):
@@ -103,7 +108,7 @@ def test_items_may_wait_for_earlier_ones(make, remote, slots):
     outcomes(make(*BUILDS[0]), ['items_wait'], *remote[:2], '--px-slots', slots)
 
 
-@pytest.mark.parametrize('case', ['flag_of_handler', 'flag_of_thread'])
+@pytest.mark.parametrize('case', ['flag_of_handler', 'flag_of_thread', 'flag_after_work'])
 @pytest.mark.parametrize('is_local_too', [False, True])
 def test_a_flag_ends_remote_items(make, remote, case, is_local_too):
     options = (*remote[:2], '--px-want', 1) if is_local_too else remote

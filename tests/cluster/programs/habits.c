@@ -88,6 +88,31 @@ APART static bool orphaned_directive (void)
     return RUN (add_up, NULL) && are_multiples (3);
 }
 
+static void add_up_without_barrier (size_t i, void *unused)
+{
+    results[i] = 0;
+#pragma omp for nowait
+    for (int k = 0; k < 3; k++)
+        results[i] += (long)i;
+    work (i);
+}
+
+APART static bool orphaned_without_barrier (void)
+{
+    return RUN (add_up_without_barrier, NULL) && are_multiples (3);
+}
+
+static void ask_about_team (size_t i, void *unused)
+{
+    work (i);
+    results[i] = (long)i * omp_get_num_threads () * omp_in_parallel ();
+}
+
+APART static bool team_size (void)
+{
+    return RUN (ask_about_team, NULL) && are_multiples (omp_get_max_threads ());
+}
+
 /* ---- variables that code outside the loop uses ------------------------------------------------ */
 
 static long hits, best, winner, histogram[LENGTH], factor;
@@ -235,6 +260,86 @@ APART static bool setting (void)
     return RUN (multiply, NULL) && are_multiples (7);
 }
 
+static _Thread_local long batch[4], n_batched;
+static atomic_long flushed;
+
+APART static void tc_flush (void)
+{
+    for (long k = 0; k < n_batched; k++)
+        flushed += batch[k];
+    n_batched = 0;
+}
+
+static void add_to_batch (size_t i, void *unused)
+{
+    work (i);
+    if (n_batched == 4)
+        tc_flush ();
+    batch[n_batched++] = (long)i;
+}
+
+/* The name of the function is like those of an allocator. */
+APART static bool function_of_both (void)
+{
+    const bool has_run = RUN (add_to_batch, NULL);
+#pragma omp parallel
+    tc_flush ();
+    return has_run && flushed == N * (N - 1) / 2;
+}
+
+static _Thread_local long unmerged, last_item;
+static atomic_long merged;
+
+static void count_for_callback (size_t i, void *unused)
+{
+    work (i);
+    unmerged++;
+}
+
+static void merge (void)
+{
+    merged += unmerged;
+    unmerged = 0;
+}
+
+APART static bool callback (void)
+{
+    static void (*volatile on_each_thread) (void) = merge;
+    const bool has_run = RUN (count_for_callback, NULL);
+#pragma omp parallel
+    on_each_thread ();
+    return has_run && merged == N;
+}
+
+static void note_item (size_t i, void *unused)
+{
+    last_item = (long)i + 1;
+    work (i);
+}
+
+APART static bool last_value (void)
+{
+    long sum = 0;
+    const bool has_run = RUN (note_item, NULL);
+#pragma omp parallel reduction(+ : sum)
+    sum += last_item;
+    return has_run && sum > 0;
+}
+
+static _Thread_local long callers_total;
+
+static void count_for_caller (size_t i, void *unused)
+{
+    work (i);
+    callers_total += 2;
+}
+
+/* This is right only with one local thread. */
+APART static bool serial_total (void)
+{
+    return RUN (count_for_caller, NULL) && callers_total == 2 * N;
+}
+
 static pthread_key_t key;
 
 static void multiply_by_key (size_t i, void *unused)
@@ -318,6 +423,40 @@ static void use_cells_again (size_t i, void *unused)
 APART static bool buffer_of_two_loops (void)
 {
     return RUN (use_cells, NULL) && RUN (use_cells_again, NULL) && are_multiples (2);
+}
+
+static _Thread_local unsigned state;
+
+static void draw_from_seed (size_t i, void *unused)
+{
+    work (i);
+    memset (&state, (int)i, sizeof state);
+    results[i] = rand_r (&state) >= 0 ? (long)i : 0;
+}
+
+APART static bool generator_also_used_serially (void)
+{
+    return rand_r (&state) >= 0 && RUN (draw_from_seed, NULL) && are_multiples (1);
+}
+
+static _Thread_local volatile long workspace[LENGTH];
+
+static void use_workspace (size_t i, void *unused)
+{
+    work (i);
+    workspace[i] = (long)i;
+    results[i] = workspace[i];
+}
+
+APART static bool declared_workspace (void)
+{
+#pragma omp parallel for
+    for (int i = 0; i < N; i++)
+        use_workspace ((size_t)i, NULL);
+    return px_parallel_for (0, N, use_workspace, NULL, PX_WRITES (results), PX_WRITES (hosts),
+                            PX_SCRATCH_RANGE ((void *)(uintptr_t)workspace, sizeof workspace)) ==
+               PX_OK &&
+           are_multiples (1);
 }
 
 static void draw (size_t i, void *unused)
@@ -498,6 +637,22 @@ APART static bool flag_of_thread (void)
            !pthread_join (thread, NULL) && are_multiples (1);
 }
 
+static void work_until_flag (size_t i, void *context)
+{
+    do
+        usleep (200000);
+    while (!((const solver *)context)->must_stop);
+    results[i] = (long)i;
+}
+
+APART static bool flag_after_work (void)
+{
+    solver own = {.name = ""};
+    pthread_t thread;
+    return !pthread_create (&thread, NULL, stop_later, &own) && RUN (work_until_flag, &own) &&
+           !pthread_join (thread, NULL) && are_multiples (1);
+}
+
 /* Only a trial of an item has the flag of this host, and another process id. */
 static void search_with_effects (size_t i, void *context)
 {
@@ -547,7 +702,10 @@ static bool run (const char *name)
            CASE (seeded_by_thread) || CASE (reads_under_mutex) || CASE (reads_under_spin_lock) ||
            CASE (reads_in_critical) || CASE (reads_anywhere) || CASE (locks_own_output) ||
            CASE (flag_of_handler) || CASE (flag_of_thread) || CASE (trials_have_no_effect) ||
-           CASE (deadline) || CASE (items_wait);
+           CASE (deadline) || CASE (items_wait) || CASE (orphaned_without_barrier) ||
+           CASE (team_size) || CASE (function_of_both) || CASE (callback) || CASE (last_value) ||
+           CASE (serial_total) || CASE (generator_also_used_serially) ||
+           CASE (declared_workspace) || CASE (flag_after_work);
 }
 
 int main (int argc, char **argv)
