@@ -541,8 +541,8 @@ static void run_block (interpreter *in)
     in->n_variables = n_variables;
 }
 
-/* Run `if` or `switch`. A `continue` under a guard also guards the rest of the loop's body, and a `return` the rest of a
- * function that the kernel calls. */
+/* Run `if` or `switch`. A `continue` under a guard also guards the rest of the loop's body, and a `return` the rest of
+ * a function that the kernel calls. */
 static void run_branches (interpreter *in, bool is_switch)
 {
     const value tested = condition (in);

@@ -109,8 +109,8 @@ void pxi_call_give_up (pxi_call *call)
                        call->last ? call->last->why : px_err_text (PX_ENOMEM));
 }
 
-/* The first stop beside running items does not count, because one may have held a lock. Later rounds wait instead. Only an
- * outermost loop can end the program for its missing hosts. */
+/* The first stop beside running items does not count, because one may have held a lock. Later rounds wait instead. Only
+ * an outermost loop can end the program for its missing hosts. */
 static void heed_end (pxi_call *of)
 {
     const pxi_round *round = of->last;

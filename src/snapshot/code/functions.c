@@ -16,6 +16,7 @@ typedef struct reading {
     pxi_function *function;  /* that is being read */
     uintptr_t count_at;      /* its last call, if that was omp_get_num_threads () */
     uint32_t first_argument; /* its first link after its last call */
+    bool has_descriptor;     /* its next call only finds a thread-local variable */
 } reading;
 
 /* ---- files ------------------------------------------------------------------------------------ */
@@ -245,8 +246,12 @@ static void read_instruction (reading *in, const pxi_instruction *one)
     function->has_loop |= one->flow == PXI_FLOW_BRANCH && is_within && one->target <= one->at;
     if (one->is_exchange && one->size < sizeof (double)) /* else it is an atomic sum, as a rule */
         add_trap (in, one->at, PXI_TRAP_EXCHANGE);
-    if (one->flow != PXI_FLOW_NEXT && one->flow != PXI_FLOW_RETURN && !is_within) {
+    if (in->has_descriptor && one->flow == PXI_FLOW_CALL && !one->target) {
+        in->has_descriptor = false;
+    } else if (one->flow != PXI_FLOW_NEXT && one->flow != PXI_FLOW_RETURN && !is_within) {
         read_call (in, one);
+    } else if (pxi_storage_is_descriptor (in->storage, one)) {
+        in->has_descriptor = true;
     } else if (one->address) {
         const char *name = import_at (in, one->address);
         add_link (in, one->at,
@@ -264,6 +269,7 @@ static void read_function (reading *in, pxi_function *function)
     pxi_instruction one = {.next = function->at};
     in->function = function;
     in->first_argument = 0;
+    in->has_descriptor = false;
     function->is_region |=
         strstr (function->name, "._omp_fn.") || strstr (function->name, ".omp_outlined");
     while (one.next < function->end && !function->is_unread) {

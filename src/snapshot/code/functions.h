@@ -98,7 +98,9 @@ bool pxi_storage_add (pxi_storage *storage, const pxi_object *object, const pxi_
 void pxi_storage_sort (pxi_storage *storage);
 /* Return whether an instruction may be the first step to a thread-local variable. */
 bool pxi_storage_is_reached (const pxi_storage *storage, const pxi_instruction *instruction);
-/* Add the uses of a function with such an instruction. False: out of memory. */
+/* Return whether it loads a descriptor, which the next call is for. */
+bool pxi_storage_is_descriptor (const pxi_storage *storage, const pxi_instruction *instruction);
+/* Add the uses of a function that reaches a variable. False: out of memory. */
 bool pxi_storage_find_uses (const pxi_storage *storage, pxi_function *function);
 
 /* ---- order.c ---- */

@@ -20,6 +20,7 @@ typedef struct variable {
 typedef struct linked_word {
     uintptr_t at, address; /* of the word, and of its variable in this thread */
     bool is_distance;      /* the word is that address less the thread pointer */
+    bool is_descriptor;    /* the code calls it for that distance */
     bool may_be_base;      /* the code may add the offsets of the file's variables */
 } linked_word;
 
@@ -58,7 +59,8 @@ static bool add_word (pxi_storage *to, const pxi_object *object, const ElfW (Rel
 {
     const uint64_t type = ELF64_R_TYPE (entry->r_info);
     const uintptr_t *words = (const uintptr_t *)(object->info.dlpi_addr + entry->r_offset);
-    linked_word word = {(uintptr_t)words, .is_distance = type == R_X86_64_TPOFF64};
+    linked_word word = {(uintptr_t)words, .is_distance = type == R_X86_64_TPOFF64,
+                        .is_descriptor = type == R_X86_64_TLSDESC};
     if (type == R_X86_64_TPOFF64)
         word.address = thread_pointer () + words[0];
     else if (type == R_X86_64_DTPMOD64 && words[0])
@@ -132,6 +134,12 @@ static const linked_word *word_of (const pxi_storage *storage, const pxi_instruc
                ? bsearch (&one->address, storage->words, storage->n_words, sizeof (linked_word),
                           by_first_word)
                : NULL;
+}
+
+bool pxi_storage_is_descriptor (const pxi_storage *storage, const pxi_instruction *instruction)
+{
+    const linked_word *word = word_of (storage, instruction);
+    return word && word->is_descriptor;
 }
 
 /* The thread's own fields, such as the canary of the stack, lie above its pointer, and the first is that pointer. */

@@ -24,6 +24,7 @@ enum {
     SUPPORT = 32,   /* an allocator or a runtime calls it */
     STARTS = 64,    /* it starts the loop */
     VISITED = 128,  /* in the search for accessors */
+    SURELY = 256,   /* IN_REGION, and not only as a possible callback */
 };
 
 typedef struct foreign_use {
@@ -130,6 +131,8 @@ static void find_outside (const search *in)
         if ((at->is_region && !(at->sets & INSIDE)) || (is_root && at->object->is_stripped))
             add_reached (in, at, IN_REGION);
     }
+    PXI_EACH_OF (at, in->functions->all, in->functions->n)
+        at->sets |= at->sets & IN_REGION ? SURELY : 0;
     const bool has_callbacks = calls_through_pointers (in, IN_REGION);
     PXI_EACH_OF (at, in->functions->all, has_callbacks ? in->functions->n : 0) {
         const bool is_serial =
@@ -205,16 +208,18 @@ static bool is_getter (const search *in, const pxi_function *function)
     return function->n_uses && in->body && function->object == in->body->object;
 }
 
-/* Regions come first, because a use gets only its first partner. A getter may be called by one. */
+/* Regions come first, because a use gets only its first partner. Any code may call a getter through a pointer, and
+ * code that was not read may call it by name. */
 static void find_foreign_uses (search *in)
 {
+    const bool has_callbacks = calls_through_pointers (in, IN_REGION);
     PXI_EACH_OF (at, in->functions->all, in->functions->n) {
         PXI_EACH_OF (use, at->uses, at->sets & SUPPORT ? at->n_uses : 0)
             add_foreign (in, use, NULL);
     }
     PXI_EACH_OF (at, in->functions->all, in->functions->n) {
         if (!(at->sets & (INSIDE | OUTSIDE)) && is_getter (in, at))
-            at->sets |= IN_REGION;
+            at->sets |= has_callbacks || !at->is_taken ? IN_REGION : OUTSIDE;
         PXI_EACH_OF (use, at->uses, at->sets & IN_REGION ? at->n_uses : 0)
             add_foreign (in, use, at);
     }
@@ -246,7 +251,7 @@ static const pxi_function *find_partner (const search *in, const pxi_function *f
         const uint8_t access = overlap (at->use->bytes, use->bytes) ? at->use->access : 0;
         if (access && !at->user)
             return NULL;
-        if (!access || (at->user == function && !(function->sets & IN_REGION) &&
+        if (!access || (at->user == function && !(function->sets & SURELY) &&
                         !pxi_function_exposes (function, at->use)))
             continue;
         is_read |= access & PXI_ACCESS_READ;

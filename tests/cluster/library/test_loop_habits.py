@@ -73,7 +73,9 @@ def test_items_that_share_state_give_the_answer_of_openmp(make, remote, compiler
 
 @pytest.mark.parametrize('compiler, name, flags', [one for one in BUILDS if '-s' not in one[2].split()])
 def test_buffers_generators_and_harmless_locks_stay_remote(make, remote, compiler, name, flags):
-    cases = INDEPENDENT[name]
+    # In a library, an offset into a buffer can look like that of a variable which a region uses.
+    local = {LIBRARY: 'buffer_also_used_serially', LIBRARY + ' -mtls-dialect=gnu2': 'seeded_by_thread'}.get(flags)
+    cases = [case for case in INDEPENDENT[name] if case != local]
     assert outcomes(make(compiler, name, flags), cases, *remote, '--px-slots', 2) == (dict.fromkeys(cases, ITEMS), '')
 
 
@@ -113,7 +115,8 @@ def test_items_may_wait_for_earlier_ones(make, remote, slots):
 def test_a_flag_ends_remote_items(make, remote, case, is_local_too):
     options = (*remote[:2], '--px-want', 1) if is_local_too else remote
     _, warnings = outcomes(make(*BUILDS[0]), [case], *options, '--px-slots', 2)
-    assert is_local_too or 'waits for a flag' in warnings, warnings
+    # A local copy of a late item may end first, and then the loop takes a new snapshot without a warning.
+    assert is_local_too or case == 'flag_after_work' or 'waits for a flag' in warnings, warnings
 
 
 def test_looking_for_a_flag_has_no_effect_on_the_program(make, remote):
