@@ -1,6 +1,5 @@
 /* Loops that were ported from OpenMP with their habits, in a program that has kept its other regions. Each argument
  * names a case. For each, the program prints "NAME: right" or "NAME: wrong", and how many items ran remotely. */
-#include <omp.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -16,6 +15,13 @@
 #include <peerexec/peerexec.h>
 
 #define APART __attribute__ ((noinline))
+
+/* The linter has no <omp.h>. */
+int omp_get_max_threads (void);
+int omp_get_num_threads (void);
+int omp_get_thread_num (void);
+int omp_in_parallel (void);
+double omp_get_wtime (void);
 
 enum { N = 16, LENGTH = 64, THREADS_MAX = 64 };
 static long results[N];

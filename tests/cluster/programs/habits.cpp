@@ -5,7 +5,6 @@
 #include <memory>
 #include <mutex>
 #include <numeric>
-#include <omp.h>
 #include <random>
 #include <set>
 #include <string>
@@ -16,6 +15,8 @@
 #include <peerexec/peerexec.hpp>
 
 #define APART __attribute__ ((noinline))
+
+extern "C" int omp_get_thread_num (); /* the linter has no <omp.h> */
 
 namespace
 {
