@@ -249,7 +249,8 @@ Test (frame, small_notices_pass_whole)
     cr_assert (passed.active.runs == 3 && passed.active.none_waits);
     cr_assert_eq (pass_notice (PXI_NOTICE (BRANCH_CLOSED, branch_closed, 4)).branch_closed.branch,
                   4);
-    passed = pass_notice (PXI_NOTICE (PROGRESS, progress, 5, 6, 7, 0));
+    passed = pass_notice (PXI_NOTICE (PROGRESS, progress, 5, 6, 7, 0, 8));
+    cr_assert_eq (passed.progress.run_ns, 8);
     cr_assert (passed.progress.run == 5 && passed.progress.n_done == 6 &&
                passed.progress.n_known == 7);
     passed = pass_notice (PXI_NOTICE (DEVICE_WRONG, device_wrong, (pxi_who){8, 9}, 10));

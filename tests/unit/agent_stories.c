@@ -153,8 +153,8 @@ static void a_run (void)
     says (PXI_NOTICE (SURPLUS, surplus, .count = 3, .task = ONE, .n_items = 70));
     says (PXI_NOTICE (SURPLUS, surplus, .count = 4, .task = WIDE, .n_items = 80));
     says (PXI_NOTICE (SURPLUS, surplus, .count = 5, .task = 99, .n_items = 90));
-    says (PXI_NOTICE (PROGRESS, progress, 1, 5, 3, 0));
-    says (PXI_NOTICE (PROGRESS, progress, 2, 5, 3, 0));
+    says (PXI_NOTICE (PROGRESS, progress, 1, 5, 3, 0, 0));
+    says (PXI_NOTICE (PROGRESS, progress, 2, 5, 3, 0, 0));
     says (PXI_NOTICE (DURATION, duration, .task = 1, .nests = true, .run_ns = 2, .input_bytes = 3,
                       .result_bytes = 4, .n_items = 5, .declared = {.work = 6, .result_bytes = 7}));
     says (PXI_NOTICE (DEVICE_WRONG, device_wrong, (pxi_who){THEM, 2}, WIDE));
@@ -354,9 +354,9 @@ static void roots (void)
     tell_step ("A job is submitted, runs here, and tells how far it is.");
     pxi_root *root = submit (1, 0);
     run_root (1);
-    says (PXI_NOTICE (PROGRESS, progress, 1, 5, 3, 0));
+    says (PXI_NOTICE (PROGRESS, progress, 1, 5, 3, 0, 0));
     tell_root (root);
-    says (PXI_NOTICE (PROGRESS, progress, 1, 5, 8, 0));
+    says (PXI_NOTICE (PROGRESS, progress, 1, 5, 8, 0, 0));
     rig.away[rig.n_away++] = (pxi_away_look){.job = {ME, 1}, .peer = THEM};
     wait_ms (100);
     tell_root (root);
