@@ -20,7 +20,7 @@ const pxi_cgroup_files pxi_cgroup_own = {"/proc/self/cgroup", "/proc/self/mounti
 
 typedef struct group {
     char path[PATH_MAX];
-    size_t top;       /* bytes of `path` that name the folder where the tree is mounted */
+    size_t top;       /* bytes of `path` that name the directory where the tree is mounted */
     bool unified;     /* version 2 */
     const char *proc; /* as in pxi_cgroup_files */
 } group;

@@ -12,7 +12,7 @@ enum { FILES_MAX = 5 };
 
 typedef struct host {
     const char *name;
-    const char *groups, *mounts; /* %s is the test's folder */
+    const char *groups, *mounts; /* %s is the test's directory */
     struct {
         const char *path, *text;
     } files[FILES_MAX];
@@ -176,44 +176,45 @@ static const struct {
      102400},
 };
 
-static void write_file (const char *folder, const char *name, const char *text)
+static void write_file (const char *directory, const char *name, const char *text)
 {
     char path[200];
-    snprintf (path, sizeof path, "%s/%s", folder, name);
-    for (char *slash = path + strlen (folder) + 1; (slash = strchr (slash, '/')); *slash++ = '/') {
+    snprintf (path, sizeof path, "%s/%s", directory, name);
+    for (char *slash = path + strlen (directory) + 1; (slash = strchr (slash, '/'));
+         *slash++ = '/') {
         *slash = '\0';
         mkdir (path, 0700);
     }
     FILE *file = fopen (path, "w");
     cr_assert_not_null (file, "%s", path);
-    fprintf (file, text, folder);
+    fprintf (file, text, directory);
     fclose (file);
 }
 
-static void remove_folder (const char *folder)
+static void remove_directory (const char *directory)
 {
     char command[64];
-    snprintf (command, sizeof command, "rm -r %s", folder);
+    snprintf (command, sizeof command, "rm -r %s", directory);
     cr_assert_eq (system (command), 0);
 }
 
 static void look_at (const host *at, uint64_t memory_left, uint64_t memory)
 {
-    char folder[] = "/tmp/px-cgroup-XXXXXX", groups[64], mounts[64];
-    cr_assert_not_null (mkdtemp (folder));
-    write_file (folder, "groups", at->groups);
-    write_file (folder, "mounts", at->mounts);
+    char directory[] = "/tmp/px-cgroup-XXXXXX", groups[64], mounts[64];
+    cr_assert_not_null (mkdtemp (directory));
+    write_file (directory, "groups", at->groups);
+    write_file (directory, "mounts", at->mounts);
     for (int i = 0; i < FILES_MAX && at->files[i].path; i++)
-        write_file (folder, at->files[i].path, at->files[i].text);
-    snprintf (groups, sizeof groups, "%s/groups", folder);
-    snprintf (mounts, sizeof mounts, "%s/mounts", folder);
-    const pxi_cgroup_files files = {groups, mounts, folder};
+        write_file (directory, at->files[i].path, at->files[i].text);
+    snprintf (groups, sizeof groups, "%s/groups", directory);
+    snprintf (mounts, sizeof mounts, "%s/mounts", directory);
+    const pxi_cgroup_files files = {groups, mounts, directory};
     cr_expect_eq (pxi_cgroup_processors (&files), at->processors, "%s: %u", at->name,
                   pxi_cgroup_processors (&files));
     cr_expect_eq (pxi_cgroup_out_of_memory (&files), at->kills, "%s", at->name);
     cr_expect_eq (pxi_cgroup_memory_left (&files), memory_left, "%s", at->name);
     cr_expect_eq (pxi_cgroup_memory (&files), memory, "%s", at->name);
-    remove_folder (folder);
+    remove_directory (directory);
 }
 
 Test (cgroup, limits_are_read_of_both_versions)
@@ -244,13 +245,13 @@ Test (cgroup, the_cache_of_zfs_is_available_above_its_minimum)
         {"an unknown amount", "MemTotal:  1000 kB\n", ARCSTATS ("819200"), UINT64_MAX >> 10},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        char folder[] = "/tmp/px-cgroup-XXXXXX";
-        cr_assert_not_null (mkdtemp (folder));
-        write_file (folder, "meminfo", cases[i].meminfo);
+        char directory[] = "/tmp/px-cgroup-XXXXXX";
+        cr_assert_not_null (mkdtemp (directory));
+        write_file (directory, "meminfo", cases[i].meminfo);
         if (cases[i].arcstats)
-            write_file (folder, "spl/kstat/zfs/arcstats", cases[i].arcstats);
-        cr_expect_eq (pxi_memory_available_in (folder), cases[i].kib << 10, "%s", cases[i].name);
-        remove_folder (folder);
+            write_file (directory, "spl/kstat/zfs/arcstats", cases[i].arcstats);
+        cr_expect_eq (pxi_memory_available_in (directory), cases[i].kib << 10, "%s", cases[i].name);
+        remove_directory (directory);
     }
 }
 

@@ -2,9 +2,9 @@
  * items use, such as a buffer. It does if code outside the loop sets what items read, or reads what they leave.
  *
  * That code is what the program calls besides the body: from main (), from the functions that start the loop, and from
- * OpenMP's regions. A function that is only called through pointers does not count, since it may be the body of another
- * loop with the same buffer. Nor does a function that serial code shares with the items, unless it hands the variable
- * to its caller. */
+ * OpenMP's regions. A function that is only called through pointers may be the body of another loop with the same
+ * buffer, so it counts only if it is a getter, or may be the callback of a region. A function that serial code shares
+ * with the items counts only if it hands the variable to its caller. */
 #include "snapshot/code/functions.h"
 
 #include <sys/auxv.h>
