@@ -13,8 +13,8 @@
 #include "base/prng.h"
 
 enum {
-    OBJECTS =
-        64, /* the buffers, then arrays and other variables with an address. The last stands for many */
+    /* the buffers, then arrays and other variables with an address. The last stands for many */
+    OBJECTS = 64,
     VARIABLES_MAX = 4096,
     FUNCTIONS_MAX = 4096,
     ARGUMENTS_MAX = 64,
@@ -26,8 +26,8 @@ enum { BREAKS = 1, CONTINUES = 2, RETURNS = 4 };
 
 typedef struct value {
     uint64_t targets; /* a bit for each object that it may point into */
-    uint64_t
-        formula; /* sum of the hashes of its operands and operators, so that a[i] equals *(a + i) */
+    /* sum of the hashes of its operands and operators, so that a[i] equals *(a + i) */
+    uint64_t formula;
     bool is_mixed;  /* it has one of several formulas */
     bool is_loaded; /* it depends on the contents of a buffer */
 } value;

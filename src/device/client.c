@@ -601,7 +601,8 @@ static void start (pxi_device_client *client, uint64_t now_ns)
 /* Return whether the helper takes no other request until this chunk has ended, as with a launch or a step. */
 static bool runs_alone (pxi_device_client *client, const pxi_device_place *place)
 {
-    return place->run.is_step || pxi_device_code_find (client, place->run.program)->words[3][0];
+    return place->run.is_step ||
+           *pxi_device_code_find (client, place->run.program)->words[PXI_WORD_PRELUDE];
 }
 
 /* Keep the chunks that a dead helper had not begun for the next one. They may be those of another job, which the crash
@@ -651,7 +652,7 @@ static bool settle (pxi_device_client *client, int code)
                             "subtask crashed it");
         } else {
             snprintf (text, sizeof text, "%.350s, in kernel '%.100s'%.252s", client->reason,
-                      kernel->words[1], place->text);
+                      kernel->words[PXI_WORD_KERNEL], place->text);
             pxi_device_end (client, place, PX_ECRASH, text);
         }
     }

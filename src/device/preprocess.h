@@ -6,8 +6,8 @@
 #include "device/tokens.h"
 
 typedef struct pxi_preprocessed {
-    pxi_tokens
-        tokens; /* without directives and attributes. They point into the source or `pasted` */
+    /* without directives and attributes. They point into the source or `pasted` */
+    pxi_tokens tokens;
     char *pasted;
     bool is_incomplete; /* a header is missing, or a limit was exceeded */
 } pxi_preprocessed;

@@ -22,10 +22,12 @@ typedef struct pxi_device_expected {
     uint64_t limit_ns;
 } pxi_device_expected;
 
+enum { PXI_WORD_OPTIONS, PXI_WORD_KERNEL, PXI_WORD_FILE, PXI_WORD_PRELUDE };
+
 typedef struct pxi_device_code {
     uint64_t id; /* 0 = free */
     pxi_digest digest;
-    char *words[PXI_DEVICE_WORDS]; /* options, kernel, file, prelude */
+    char *words[PXI_DEVICE_WORDS];
     uint32_t line;
     uint64_t scope;
     size_t source_size;
