@@ -401,6 +401,19 @@ static const char *print_thread_use (pxi_printer *to, const pxi_stop *stop)
                        "extend to other hosts");
         return "Choose buffers by px_loop_slot (), and seeds by the item's index";
     }
+    if (stop->number == PXI_TRAP_LOCALE) {
+        pxi_print (to, "may depend on the locale that uselocale () sets in ");
+        print_frame (to, stop->address);
+        return "Call setlocale () before the loop instead";
+    }
+    if (stop->number == PXI_TRAP_LIBRARY) {
+        pxi_print (to, "may share the thread-local state of %.*s with ", PXI_TRAP_NAME_SIZE,
+                   stop->path);
+        print_frame (to, stop->address);
+        pxi_print (to, " outside the loop");
+        return "If each item makes its own settings in that library, and leaves no results there, "
+               "pass its name to px_scratch_library ()";
+    }
     if (stop->path[0])
         pxi_print (to, "shares the thread-local variable '%.*s' with ", PXI_TRAP_NAME_SIZE,
                    stop->path);
@@ -464,10 +477,17 @@ static const char *print_deed (pxi_printer *to, const pxi_stop *stop, const px_l
     case PXI_STOP_THREAD:
         return print_thread_use (to, stop);
     case PXI_STOP_LOCKED:
-        pxi_print (to, "takes a lock, and reads ");
+        pxi_print (to, "takes a lock or uses atomic operations, and reads ");
         print_memory (to, stop->address, loop);
         return "Items on different hosts cannot see each other's outputs, so read them in a later "
                "loop";
+    case PXI_STOP_UNWATCHED:
+        pxi_print (
+            to, "takes a lock or uses atomic operations, and uses memory near outputs too often to "
+                "check that it reads none of other items");
+        return "Take locks less often, compute in local variables, and store the results at the "
+               "end "
+               "of the item";
     case PXI_STOP_FLAG:
         pxi_print (
             to, "waits for a flag or other memory that has changed on this host during the loop");

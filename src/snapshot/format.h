@@ -284,9 +284,10 @@ typedef enum pxi_stop_kind {
     PXI_STOP_BUSY, /* items of another loop may be writing `address`; only the submitter finds it */
     PXI_STOP_FILE, /* mapped at `address` has changed; only the submitter finds it */
     PXI_STOP_THREAD, /* the trap of kind `number`, with its name in `path` and its user at `address` */
-    PXI_STOP_LOCKED,  /* read of another item's output at `address`, under a lock */
-    PXI_STOP_FLAG,    /* it waits for a change since the snapshot; only the submitter finds it */
-    PXI_STOP_FAILURE, /* of an inner branch, for the reason in `path` */
+    PXI_STOP_LOCKED,    /* read of another item's output at `address`, under a lock */
+    PXI_STOP_UNWATCHED, /* the search for such reads takes too long */
+    PXI_STOP_FLAG,      /* it waits for a change since the snapshot; only the submitter finds it */
+    PXI_STOP_FAILURE,   /* of an inner branch, for the reason in `path` */
 } pxi_stop_kind;
 
 enum { PXI_STOP_FRAMES = 24, PXI_STOP_PATH_SIZE = 256 };

@@ -1,6 +1,7 @@
 snapshot_src = files('balance.c', 'call.c', 'homes.c', 'item_stack.c', 'judge.c', 'leave.c', 'locals.c', 'loop.c',
   'nest.c', 'overlap.c', 'payoff.c', 'review.c', 'run.c', 'site.c', 'slot.c', 'team.c', 'ticker.c')
-snapshot_src += files('openmp.c', 'code/functions.c', 'code/order.c', 'code/storage.c', 'code/traps.c')
+snapshot_src += files('openmp.c', 'code/functions.c', 'code/libraries.c', 'code/order.c', 'code/storage.c',
+  'code/traps.c')
 if host_machine.cpu_family() == 'x86_64' and cc.sizeof('void *') == 8
   snapshot_worker_src = files('notes.c', 'worker/ahead.c', 'worker/branch.c', 'worker/cache.c', 'worker/delta.c', 'worker/fetch.c',
     'worker/copy.c', 'worker/launch.c', 'worker/suitable.c', 'worker/supply.c', 'worker/talk.c', 'worker/worker.c',

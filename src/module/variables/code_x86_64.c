@@ -376,11 +376,16 @@ static pxi_flow flow_of (const instruction *one)
                                                     : PXI_FLOW_BRANCH;
 }
 
-/* These are xchg, cmpxchg and bts. Reference counts use other instructions. */
-static bool is_exchange (const instruction *one)
+/* These are xchg, cmpxchg, bts, mfence, and the "lock or" that serves as a fence. Reference counts use other
+ * instructions. */
+static bool is_barrier (const instruction *one)
 {
-    return one->map == 0 ? one->code == 0x86 || one->code == 0x87
-                         : one->is_locked && is_among (one->code, "\xab\xb0\xb1\xba\xc7");
+    if (!one->has_operand)
+        return one->map == 1 && one->code == 0xae && one->field == 6 && !one->prefix;
+    if (one->map != 0)
+        return one->is_locked && is_among (one->code, "\xab\xb0\xb1\xba\xc7");
+    return is_among (one->code, "\x86\x87") ||
+           (one->is_locked && one->code == 0x83 && one->field == 1);
 }
 
 static void describe_operation (const instruction *one, pxi_instruction *to)
@@ -417,7 +422,7 @@ bool pxi_code_decode (uintptr_t at, uintptr_t end, pxi_instruction *decoded)
         .is_indexed = one.is_scaled,
         .is_in_thread = one.is_segment && one.has_operand,
         .is_relocatable = one.is_long,
-        .is_exchange = one.has_operand && is_exchange (&one),
+        .is_barrier = is_barrier (&one),
         .number = !is_direct && one.immediate_size >= 4 ? one.immediate : 0};
     describe_operation (&one, decoded);
     return next != at;

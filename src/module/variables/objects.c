@@ -87,8 +87,7 @@ pxi_object *pxi_object_named (const pxi_objects *objects, const char *key)
     return object;
 }
 
-/* The state of allocators, sanitizers and the runtimes of languages belongs to each process. */
-static bool is_support (const char *path)
+bool pxi_library_is_support (const char *path)
 {
     static const char *const names[] = {
         "libasan", "libatomic",   "libc++abi",   "libclang_rt", "libiomp5",     "libjemalloc",
@@ -105,8 +104,8 @@ bool pxi_object_is_private (pxi_object *object)
 {
     const char *path = object->info.dlpi_name;
     if (!object->is_judged)
-        object->is_private =
-            !*object->key || (*path && !is_support (path) && !pxi_library_is_system (path));
+        object->is_private = !*object->key || (*path && !pxi_library_is_support (path) &&
+                                               !pxi_library_is_system (path));
     object->is_judged = true;
     return object->is_private;
 }

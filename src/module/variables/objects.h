@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "module/elf_file.h"
 #include "module/variables/code.h"
@@ -69,6 +70,8 @@ void pxi_objects_fini (pxi_objects *objects);
 /* These return NULL if there is none. */
 pxi_object *pxi_object_at (const pxi_objects *objects, uintptr_t address);
 pxi_object *pxi_object_named (const pxi_objects *objects, const char *key);
+/* Return whether a library is an allocator, a sanitizer or a runtime, whose state belongs to each process. */
+bool pxi_library_is_support (const char *path);
 /* Return whether the file is the module's, or a library of the user. Only their variables are compared. */
 bool pxi_object_is_private (pxi_object *object);
 /* Return whether the program can write to the address. */
@@ -87,6 +90,11 @@ bool pxi_object_is_initial (const pxi_object *object, uintptr_t at, size_t size)
 /* Return the index of the first unit that ends after the address; n_units = there is none. */
 size_t pxi_unit_index (const pxi_object *object, uintptr_t address);
 pxi_code pxi_unit_code (const pxi_object *object, uintptr_t at, size_t size);
+
+static inline bool pxi_name_begins (const char *name, const char *prefix)
+{
+    return !strncmp (name, prefix, strlen (prefix));
+}
 
 /* Make room for one more than `n` items in an array that only this function allocates. False = out of memory. */
 static inline bool pxi_array_grow (void *items_p, size_t n, size_t item_size)

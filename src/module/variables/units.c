@@ -26,11 +26,6 @@ static void add (const dividing *in, uintptr_t at, size_t size, pxi_unit_kind ki
             (pxi_unit){.at = at, .size = size, .name = name, .object = object, .kind = kind});
 }
 
-static bool begins (const char *text, const char *prefix)
-{
-    return strncmp (text, prefix, strlen (prefix)) == 0;
-}
-
 /* ---- with symbols ----------------------------------------------------------------------------- */
 
 bool pxi_name_is_users (const char *name)
@@ -38,13 +33,15 @@ bool pxi_name_is_users (const char *name)
     static const char *const others[] = {
         "__",     "_ZGV",    "_ZN2px",         "_ZZN2px", "_ZZNK2px",   "_ZSt", "_ZNSt",
         "_ZZNSt", "_ZZNKSt", ".gomp_critical", "DW.ref.", "completed.", "pxi_", "_ZL8__ioinit"};
-    if (strstr (name, "_MOD_") || begins (name, "__BLNK__") || begins (name, "__compound_literal"))
+    if (strstr (name, "_MOD_") || pxi_name_begins (name, "__BLNK__") ||
+        pxi_name_begins (name, "__compound_literal"))
         return true;
     for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
-        if (begins (name, others[i]))
+        if (pxi_name_begins (name, others[i]))
             return false;
     }
-    return !begins (name, "_ZN") || !begins (name + 3 + strspn (name + 3, "0123456789"), "__");
+    return !pxi_name_begins (name, "_ZN") ||
+           !pxi_name_begins (name + 3 + strspn (name + 3, "0123456789"), "__");
 }
 
 /* A program may have peerexec linked in, and the runtime of a sanitizer. */
@@ -56,14 +53,15 @@ static bool is_support (const ElfW (Sym) * symbol, const char *name)
         if (strstr (name, runtimes[i]))
             return true;
     }
-    return begins (name, "pxi_") ||
-           (begins (name, "px_") && ELF64_ST_BIND (symbol->st_info) == STB_GLOBAL);
+    return pxi_name_begins (name, "pxi_") ||
+           (pxi_name_begins (name, "px_") && ELF64_ST_BIND (symbol->st_info) == STB_GLOBAL);
 }
 
 /* The static symbols of a source file follow its name. */
 static bool is_of_sanitizer (const char *source)
 {
-    return strstr (source, ".cpp.o") && (begins (source, "sanitizer_") || strstr (source, "san_"));
+    return strstr (source, ".cpp.o") &&
+           (pxi_name_begins (source, "sanitizer_") || strstr (source, "san_"));
 }
 
 static void add_symbol (const dividing *in, const ElfW (Sym) * symbol, const char *name,
@@ -80,9 +78,10 @@ static void add_symbol (const dividing *in, const ElfW (Sym) * symbol, const cha
         add (in, at, symbol->st_size, is_ignored ? PXI_UNIT_IGNORED : PXI_UNIT_CODE, name);
     else if (type == STT_OBJECT)
         add (in, at, symbol->st_size,
-             !pxi_object_is_writable (in->object, at) || begins (name, "px_") ? PXI_UNIT_CONSTANT
-             : pxi_name_is_users (name) && !is_ignored                        ? PXI_UNIT_VARIABLE
-                                                                              : PXI_UNIT_IGNORED,
+             !pxi_object_is_writable (in->object, at) || pxi_name_begins (name, "px_")
+                 ? PXI_UNIT_CONSTANT
+             : pxi_name_is_users (name) && !is_ignored ? PXI_UNIT_VARIABLE
+                                                       : PXI_UNIT_IGNORED,
              name);
 }
 

@@ -1,13 +1,10 @@
 /* Reads the code of the program and of the user's libraries. A call of a system library is known only by its name. */
 #include "snapshot/code/functions.h"
 
-#include "base/prng.h"
 #include "module/imports.h"
 #include "module/scratch.h"
-#include "module/symbols.h"
 
 enum { STUB_SIZE = 16, SCHEDULE_SIZE = 32 };
-#define LIBRARY_SIZE_MAX (UINT64_C (64) << 20) /* a larger one would take seconds to read */
 
 typedef struct reading {
     pxi_functions *functions;
@@ -18,49 +15,6 @@ typedef struct reading {
     uint32_t first_argument; /* its first link after its last call */
     bool has_descriptor;     /* its next call only finds a thread-local variable */
 } reading;
-
-/* ---- files ------------------------------------------------------------------------------------ */
-
-static const char *file_name (const pxi_object *object)
-{
-    const char *slash = strrchr (object->info.dlpi_name, '/');
-    return slash ? slash + 1 : object->info.dlpi_name;
-}
-
-/* If the loop is in a plug-in, as of Python, the other files of the process have nothing to do with it. A BLAS keeps
- * only buffers in its threads. */
-static bool is_wanted (const pxi_objects *objects, pxi_object *object)
-{
-    static const char *const blas[] = {"libopenblas", "libmkl_", "libblis", NULL};
-    const pxi_object *own = pxi_object_at (objects, objects->code);
-    const bool is_plugin = own && own != objects->first && !pxi_symbol_is_dynamic (NULL, "px_") &&
-                           !pxi_symbol_is_dynamic (NULL, file_name (own));
-    if (object == own || object == objects->first)
-        return object == own || !is_plugin;
-    return (!is_plugin || pxi_symbol_is_dynamic ((void *)objects->code, file_name (object))) &&
-           object->end - object->begin <= LIBRARY_SIZE_MAX &&
-           !pxi_name_is_among (file_name (object), blas) &&
-           !pxi_library_is_scratch (object->info.dlpi_name) && pxi_object_is_private (object);
-}
-
-pxi_functions *pxi_functions_new (uintptr_t body)
-{
-    pxi_functions *functions = calloc (1, sizeof *functions);
-    if (!functions)
-        return NULL;
-    functions->objects.code = body;
-    functions->thread = (uintptr_t)__builtin_thread_pointer ();
-    pxi_objects_update (&functions->objects);
-    for (pxi_object *at = functions->objects.first; at; at = at->next) {
-        at->is_private = is_wanted (&functions->objects, at);
-        at->is_judged = true;
-        if (at->is_private)
-            functions->files = pxi_mix64 (pxi_mix64 (functions->files + at->begin) + at->end);
-    }
-    if (functions->objects.lacks_memory)
-        pxi_functions_free (&functions);
-    return functions;
-}
 
 void pxi_functions_free (pxi_functions **functions_p)
 {
@@ -76,6 +30,7 @@ void pxi_functions_free (pxi_functions **functions_p)
     PXI_EACH_OF (at, functions->tables, functions->n_tables)
         pxi_elf_table_fini (at);
     free (functions->tables);
+    free (functions->library_calls);
     free (functions->all);
     pxi_objects_fini (&functions->objects);
     free (functions);
@@ -152,12 +107,25 @@ static void add_trap (const reading *in, uintptr_t at, pxi_trap_kind kind)
         in->function->traps, in->function->n_traps, (pxi_function_trap){at, kind});
 }
 
-/* All keys of pthread_getspecific () count as one variable. */
-static void add_key (const reading *in, uintptr_t at, uint8_t access)
+static void add_use (const reading *in, pxi_storage_use use)
 {
     in->functions->objects.lacks_memory |=
-        !PXI_ARRAY_APPEND (in->function->uses, in->function->n_uses,
-                           (pxi_storage_use){at, {1, 2}, "pthread_getspecific", access});
+        !PXI_ARRAY_APPEND (in->function->uses, in->function->n_uses, use);
+}
+
+static void add_key (const reading *in, uintptr_t at, uint8_t access)
+{
+    add_use (in, (pxi_storage_use){at, PXI_KEYS_BYTES, "pthread_getspecific", .access = access});
+}
+
+static void note_library_call (const reading *in, uintptr_t at, uintptr_t word)
+{
+    PXI_EACH_OF (call, in->functions->library_calls, in->functions->n_library_calls) {
+        if (call->word == word)
+            add_use (in, (pxi_storage_use){at, PXI_LIBRARIES_BYTES, call->library,
+                                           .access = PXI_ACCESS_READ | PXI_ACCESS_WRITE,
+                                           .is_library = true, .has_regions = call->has_regions});
+    }
 }
 
 /* The functions whose addresses were taken since the last call are the arguments of this one. */
@@ -209,6 +177,8 @@ static void note_callee (reading *in, uintptr_t at, const char *name)
         add_trap (in, at, PXI_TRAP_LOCK);
     else if (pxi_name_is_among (name, unlocks))
         add_trap (in, at, PXI_TRAP_UNLOCK);
+    else if (!strcmp (name, "__kmpc_flush"))
+        add_trap (in, at, PXI_TRAP_BARRIER);
     else if (pxi_name_is_among (name, signals))
         add_trap (in, at, PXI_TRAP_SIGNAL);
     else if (pxi_name_is_among (name, queries))
@@ -217,6 +187,8 @@ static void note_callee (reading *in, uintptr_t at, const char *name)
         add_key (in, at, PXI_ACCESS_READ);
     else if (!strcmp (name, "pthread_setspecific") || !strcmp (name, "tss_set"))
         add_key (in, at, PXI_ACCESS_WRITE);
+    else if (!strcmp (name, "uselocale") && in->functions->has_regions)
+        add_use (in, (pxi_storage_use){at, PXI_LOCALE_BYTES, .access = PXI_ACCESS_WRITE});
     else
         in->function->shares_work |= pxi_name_is_among (name, directives);
 }
@@ -234,6 +206,7 @@ static void read_call (reading *in, const pxi_instruction *one)
     in->function->has_computed_call |= !name && !one->target;
     note_arguments (in, name ? name : to ? to->name : "");
     add_link (in, one->at, to, true);
+    note_library_call (in, one->at, word);
     in->first_argument = in->function->n_links;
     if (name || (to && (pxi_name_begins (to->name, "omp_") || pxi_name_begins (to->name, "GOMP_"))))
         note_callee (in, one->at, name ? name : to->name);
@@ -244,8 +217,8 @@ static void read_instruction (reading *in, const pxi_instruction *one)
     pxi_function *function = in->function;
     const bool is_within = one->target >= function->at && one->target < function->end;
     function->has_loop |= one->flow == PXI_FLOW_BRANCH && is_within && one->target <= one->at;
-    if (one->is_exchange && one->size < sizeof (double)) /* else it is an atomic sum, as a rule */
-        add_trap (in, one->at, PXI_TRAP_EXCHANGE);
+    if (one->is_barrier)
+        add_trap (in, one->at, PXI_TRAP_BARRIER);
     if (in->has_descriptor && one->flow == PXI_FLOW_CALL && !one->target) {
         in->has_descriptor = false;
     } else if (one->flow != PXI_FLOW_NEXT && one->flow != PXI_FLOW_RETURN && !is_within) {

@@ -2,8 +2,6 @@
 #ifndef PXI_SNAPSHOT_CODE_FUNCTIONS_H
 #define PXI_SNAPSHOT_CODE_FUNCTIONS_H
 
-#include <string.h>
-
 #include "module/variables/objects.h"
 #include "snapshot/code/traps.h"
 #include "snapshot/format.h"
@@ -22,7 +20,21 @@ typedef struct pxi_storage_use {
     pxi_extent bytes; /* in the thread that has read the code */
     const char *name; /* of the symbol; NULL = there is none */
     uint8_t access;   /* as in pxi_reference */
+    bool is_library;  /* it calls one that is not read, and `name` is that file's */
+    bool has_regions; /* that library has some of its own */
 } pxi_storage_use;
+
+/* State whose place is not known counts as a variable at an address that no real one has. */
+#define PXI_KEYS_BYTES ((pxi_extent){1, 2}) /* all keys of pthread_getspecific () */
+#define PXI_LIBRARIES_BYTES ((pxi_extent){2, 3})
+#define PXI_LOCALE_BYTES ((pxi_extent){3, 4})
+
+/* An imported function of a library that is not read, and has state for each thread. */
+typedef struct pxi_library_call {
+    uintptr_t word; /* of the linker */
+    const char *library;
+    bool has_regions;
+} pxi_library_call;
 
 typedef struct pxi_function_trap {
     uintptr_t at;
@@ -52,14 +64,12 @@ typedef struct pxi_functions {
     size_t n;
     pxi_elf_table *tables; /* that hold the names of variables */
     size_t n_tables;
+    pxi_library_call *library_calls;
+    size_t n_library_calls;
+    bool has_regions; /* a file that is read starts OpenMP's teams */
 } pxi_functions;
 
 #define PXI_EACH_OF(at, items, n) for (auto at = (items); at != (items) + (n); at++)
-
-static inline bool pxi_name_begins (const char *name, const char *prefix)
-{
-    return !strncmp (name, prefix, strlen (prefix));
-}
 
 /* Return whether a name begins with one of the prefixes, which a NULL ends. */
 static inline bool pxi_name_is_among (const char *name, const char *const *prefixes)
@@ -76,10 +86,12 @@ static inline bool pxi_function_is_of_headers (const pxi_function *function)
     return pxi_name_is_among (function->name, prefixes);
 }
 
-/* ---- functions.c ---- */
+/* ---- libraries.c ---- */
 /* List the files that a loop with this body may use, without reading them. NULL = out of memory. */
 pxi_functions *pxi_functions_new (uintptr_t body);
-/* Read their code. False: out of memory. */
+
+/* ---- functions.c ---- */
+/* Read the code of the files. False: out of memory. */
 bool pxi_functions_read (pxi_functions *functions);
 void pxi_functions_free (pxi_functions **functions);
 /* Return the function that contains an address; NULL = none does. */

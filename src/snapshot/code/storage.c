@@ -202,12 +202,12 @@ static bool add_use (reading *in, uintptr_t at, uintptr_t address, uint8_t acces
                              : own     ? own->bytes
                                        : (pxi_extent){address, block ? block->bytes.end : 0};
     if (own || (block && (!is_whole || !next || in->function->object->is_stripped)))
-        append (in, (pxi_storage_use){at, bytes, own ? own->name : NULL, access});
+        append (in, (pxi_storage_use){at, bytes, own ? own->name : NULL, .access = access});
     const bool is_named = own && own->bytes.begin == address &&
                           (access == PXI_ACCESS_TAKEN || own->bytes.end - address >= ARRAY_MIN);
     if (is_whole && !is_named && next && next < end && next->bytes.begin - address <= AHEAD_MAX &&
         next->bytes.end - next->bytes.begin >= ARRAY_MIN)
-        append (in, (pxi_storage_use){at, next->bytes, next->name, access});
+        append (in, (pxi_storage_use){at, next->bytes, next->name, .access = access});
     return block != NULL;
 }
 

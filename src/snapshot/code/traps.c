@@ -251,6 +251,9 @@ static const pxi_function *find_partner (const search *in, const pxi_function *f
         const uint8_t access = overlap (at->use->bytes, use->bytes) ? at->use->access : 0;
         if (access && !at->user)
             return NULL;
+        /* With OpenMP, the settings of serial code reach no other thread either. */
+        if (access && use->is_library && !at->use->has_regions && !(at->user->sets & IN_REGION))
+            continue;
         if (!access || (at->user == function && !(function->sets & SURELY) &&
                         !pxi_function_exposes (function, at->use)))
             continue;
@@ -309,12 +312,29 @@ static void add_traps_of (search *in, const pxi_function *function)
         if (!partner)
             continue;
         pxi_trap trap = {last = use->at,
-                         partner->sets & IN_REGION ? PXI_TRAP_VARIABLE : PXI_TRAP_CALLERS_VARIABLE,
+                         use->is_library             ? PXI_TRAP_LIBRARY
+                         : partner->sets & IN_REGION ? PXI_TRAP_VARIABLE
+                                                     : PXI_TRAP_CALLERS_VARIABLE,
                          .user = partner->at, .distance = use->bytes.begin - in->functions->thread};
-        if (use->name)
+        if (use->is_library)
+            pxi_format (trap.name, sizeof trap.name, "%s", use->name);
+        else if (use->name)
             set_name (&trap, use->name);
         add_trap (in, &trap);
-        to->needs_openmp |= trap.kind == PXI_TRAP_VARIABLE;
+        to->needs_openmp |= trap.kind != PXI_TRAP_CALLERS_VARIABLE;
+    }
+}
+
+/* Much of the C library reads the thread's locale, so the body counts as its reader. */
+static void add_trap_of_locale (search *in)
+{
+    PXI_EACH_OF (at, in->foreign, in->body ? in->n_foreign : 0) {
+        if (!overlap (at->use->bytes, PXI_LOCALE_BYTES) || !at->user ||
+            (at->user->sets & (IN_REGION | INSIDE)) != IN_REGION)
+            continue;
+        add_trap (in, &(pxi_trap){in->body->at, PXI_TRAP_LOCALE, .user = at->user->at});
+        in->traps->needs_openmp = true;
+        return;
     }
 }
 
@@ -333,6 +353,7 @@ static bool find (const pxi_functions *functions, pxi_traps *traps)
         if ((at->sets & (POSSIBLE | SUPPORT)) == POSSIBLE)
             add_traps_of (&in, at);
     }
+    add_trap_of_locale (&in);
     traps->needs_openmp |= in.body && in.body->is_unread;
     free (in.foreign);
     free ((void *)in.pending);

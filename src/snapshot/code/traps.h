@@ -11,11 +11,13 @@
 typedef enum pxi_trap_kind {
     PXI_TRAP_VARIABLE, /* uses a thread-local variable that it shares with a region outside the loop */
     PXI_TRAP_CALLERS_VARIABLE, /* or with serial code */
+    PXI_TRAP_LIBRARY,          /* calls a library that may share its thread's state with a region */
+    PXI_TRAP_LOCALE,           /* begins an item, after a region may have called uselocale () */
     PXI_TRAP_NUMBER,           /* asks OpenMP about its thread or team */
     PXI_TRAP_SIGNAL,           /* wakes other items, which wait for a condition variable */
     PXI_TRAP_LOCK,
     PXI_TRAP_UNLOCK,
-    PXI_TRAP_EXCHANGE, /* may take a spin lock, whose release is an ordinary store */
+    PXI_TRAP_BARRIER, /* is like a lock whose release is not seen, as that of a spin lock */
 } pxi_trap_kind;
 
 enum { PXI_TRAP_NAME_SIZE = 80 };
@@ -23,7 +25,7 @@ enum { PXI_TRAP_NAME_SIZE = 80 };
 typedef struct pxi_trap {
     uintptr_t at;
     pxi_trap_kind kind;
-    /* For variables. */
+    /* For variables and other state of the thread. */
     uintptr_t user;                /* a function outside the loop */
     uintptr_t distance;            /* from the thread pointer */
     char name[PXI_TRAP_NAME_SIZE]; /* "" = the file has none */

@@ -53,13 +53,13 @@ enum { LOCKED_READS_MAX = 256 };
 
 /* The critical sections of items. */
 typedef struct locks {
-    uint32_t depth;              /* locks that the item is known to hold */
-    uint64_t n_steps, last_step; /* so far, and at which this section is no longer watched */
+    uint32_t depth;    /* locks that the item is known to hold */
     uint64_t selected; /* 1 plus the first unit of the chunk whose foreign pages are selected */
     int64_t spent_ns, step_ns;        /* CPU time of all steps, and at the beginning of this one */
     uintptr_t read[LOCKED_READS_MAX]; /* elements of PX_MEMORY_ANYWHERE, in this item */
     uint32_t n_read;
-    bool has_outputs, is_hidden, is_stepping, is_updating;
+    bool is_continuous; /* the items are watched without regard to their locks */
+    bool is_hidden, is_stepping, is_updating;
 } locks;
 
 typedef struct objects {
@@ -253,7 +253,7 @@ void pxi_watch_reset (void);
 
 /* ---- traps.c ---- */
 void pxi_traps_start (void);
-/* Set the breakpoints that are due, after code has been mapped or time has passed. */
+/* Set the breakpoints that are due, after code has been mapped. */
 void pxi_traps_update (void);
 /* Return whether a signal belongs to a breakpoint or a critical section. The instruction is then tried again. */
 bool pxi_traps_handle (int signal, const siginfo_t *info, bool is_write, ucontext_t *context);

@@ -2,7 +2,10 @@
  *
  * An item that depends on its thread stops. So does one that reads the outputs of other items while it holds a lock,
  * because it would not see their changes. For that time, the pages with such outputs are inaccessible. Any other access
- * to these pages is executed as a single step. That is slow, so locks that are taken very often are only sampled. */
+ * to these pages is executed as a single step.
+ *
+ * No access goes unchecked. If locks are too frequent to follow, the items are watched continuously, as if they always
+ * held one. If that is too slow as well, they stop. */
 #include "snapshot/sandbox/state.h"
 
 #if defined(__x86_64__) /* other architectures have no snapshots: see absent.c */
@@ -12,11 +15,10 @@
 #include "base/number.h"
 
 enum { BREAKPOINT = 0xcc, TRAP_FLAG = 0x100 };
-/* Locks are watched for a moment, and then for a part of the sandbox's time. No clock counts the kernel's part of a
- * step. */
-enum { FREE_NS = 4000000, TIME_PARTS = 32, SIGNALS_NS = 10000 };
-/* for one critical section, among the first of a sandbox or later */
-enum { FIRST_STEPS_MAX = 4096, LOCK_STEPS_MAX = 512, EXCHANGE_STEPS_MAX = 64 };
+/* Steps may take a fixed time and a part of the sandbox's time: before the items are watched continuously, and before
+ * they stop. */
+enum { FOLLOWING_NS = 50000000, FOLLOWING_PARTS = 8, WATCHING_NS = 500000000, WATCHING_PARTS = 2 };
+enum { SIGNALS_NS = 10000 }; /* the kernel's part of a step, which no clock counts */
 
 typedef struct breakpoint {
     const pxi_trap *trap;
@@ -37,10 +39,10 @@ static void set (breakpoint *one, bool is_set)
     one->is_set = is_set;
 }
 
-static bool has_time (void)
+static bool has_time (int64_t free_ns, int64_t n_parts)
 {
     const int64_t age_ns = pxi_sandbox_clock_ns (CLOCK_MONOTONIC) - SANDBOX->began_ns;
-    return SANDBOX->locks.spent_ns < FREE_NS + age_ns / TIME_PARTS;
+    return SANDBOX->locks.spent_ns < free_ns + age_ns / n_parts;
 }
 
 void pxi_traps_update (void)
@@ -49,10 +51,11 @@ void pxi_traps_update (void)
     if (self->is_stepping || self->is_updating ||
         SANDBOX->breakpoints.end == SANDBOX->breakpoints.begin)
         return;
-    const bool watches_locks = self->has_outputs && (self->depth || has_time ());
     self->is_updating = true;
-    EACH_IN (breakpoint, at, &SANDBOX->breakpoints)
-        set (at, (!at->is_lock || watches_locks) && pxi_pager_is_mapped (at->at));
+    EACH_IN (breakpoint, at, &SANDBOX->breakpoints) {
+        if (!(at->is_lock && self->is_continuous) && pxi_pager_is_mapped (at->at))
+            set (at, true);
+    }
     self->is_updating = false;
 }
 
@@ -88,14 +91,14 @@ static bool is_exempt (const pxi_trap *trap)
 void pxi_traps_start (void)
 {
     const pxi_snapshot_plan *plan = SANDBOX->plan;
+    const bool watches_locks = plan->n_traps && has_outputs ();
     SANDBOX->locks.is_updating = true;
     for (size_t i = 0; i < plan->n_traps; i++) {
         const pxi_trap *trap = &plan->traps[i];
         const breakpoint one = {trap, trap->at, .is_lock = trap->kind >= PXI_TRAP_LOCK};
-        if (!is_exempt (trap))
+        if (one.is_lock ? watches_locks : !is_exempt (trap))
             *(breakpoint *)pxi_sandbox_grow (&SANDBOX->breakpoints, sizeof one) = one;
     }
-    SANDBOX->locks.has_outputs = plan->n_traps && has_outputs ();
     SANDBOX->locks.is_updating = false;
     pxi_traps_update ();
 }
@@ -193,8 +196,9 @@ static void check_read (uintptr_t address, const ucontext_t *context)
         return;
     if (element_at (address).end == address)
         pxi_sandbox_stop (&(pxi_stop){.kind = PXI_STOP_LOCKED, .address = address}, context);
-    if (self->n_read < LOCKED_READS_MAX)
-        self->read[self->n_read++] = address;
+    if (self->n_read == LOCKED_READS_MAX)
+        check_elements ();
+    self->read[self->n_read++] = address;
 }
 
 /* ---- critical sections ------------------------------------------------------------------------ */
@@ -208,8 +212,13 @@ static void hide (bool is_hidden)
 
 void pxi_traps_end_section (void)
 {
-    SANDBOX->locks.depth = 0;
+    locks *self = &SANDBOX->locks;
+    const bool was_continuous = self->is_continuous;
+    self->depth = 0;
+    self->is_continuous = false;
     hide (false);
+    if (was_continuous)
+        pxi_traps_update ();
 }
 
 void pxi_traps_end_item (void)
@@ -227,9 +236,8 @@ static void prepare_step (void)
 
 static void begin_step (ucontext_t *context)
 {
-    locks *self = &SANDBOX->locks;
-    if (++self->n_steps > self->last_step)
-        self->depth = 0;
+    if (!has_time (WATCHING_NS, WATCHING_PARTS))
+        pxi_sandbox_stop (&(pxi_stop){.kind = PXI_STOP_UNWATCHED}, context);
     context->uc_mcontext.gregs[REG_EFL] |= TRAP_FLAG;
 }
 
@@ -239,11 +247,11 @@ static void end_step (ucontext_t *context)
     context->uc_mcontext.gregs[REG_EFL] &= ~(greg_t)TRAP_FLAG;
     self->is_stepping = false;
     pxi_traps_update ();
-    hide (self->depth > 0);
+    hide (self->depth > 0 || self->is_continuous);
     self->spent_ns += pxi_sandbox_clock_ns (CLOCK_THREAD_CPUTIME_ID) - self->step_ns + SIGNALS_NS;
 }
 
-/* The release of a spin lock is not seen, so its section ends only with its steps or its item. */
+/* The section of a barrier ends only with its item. */
 static void count_lock (pxi_trap_kind kind)
 {
     sandbox *all = SANDBOX;
@@ -255,9 +263,8 @@ static void count_lock (pxi_trap_kind kind)
     if (self->selected != all->chunk.begin + 1)
         select_foreign_pages ();
     self->selected = all->chunk.begin + 1;
-    const uint64_t n_max = self->n_steps < LOCK_STEPS_MAX ? FIRST_STEPS_MAX : LOCK_STEPS_MAX;
-    if (!self->depth++)
-        self->last_step = self->n_steps + (kind == PXI_TRAP_LOCK ? n_max : EXCHANGE_STEPS_MAX);
+    self->depth++;
+    self->is_continuous = self->is_continuous || !has_time (FOLLOWING_NS, FOLLOWING_PARTS);
 }
 
 static bool meet_breakpoint (ucontext_t *context)

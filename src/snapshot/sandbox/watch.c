@@ -139,8 +139,6 @@ void pxi_watch_sample (const ucontext_t *context)
 
 static void on_timer (int signal, siginfo_t *info, void *context)
 {
-    if (SANDBOX->item != SANDBOX->item_end && !SANDBOX->is_branching)
-        pxi_traps_update ();
     pxi_watch_sample (context);
 }
 

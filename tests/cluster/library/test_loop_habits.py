@@ -15,11 +15,12 @@ ALONE = '--px-cluster', 'none'
 SHARED = {
     'habits.c': 'numbered_buffers orphaned_directive total maximum rare_store array accessor pointer lazy_total '
                 'setting specific reads_under_mutex reads_under_spin_lock reads_in_critical reads_anywhere '
-                'orphaned_without_barrier team_size function_of_both callback last_value'.split(),
+                'orphaned_without_barrier team_size function_of_both callback last_value reads_after_many_locks '
+                'reads_late_in_section reads_after_atomic_store reads_after_fence'.split(),
     'habits.cpp': 'collected seeded_by_region virtual_total reads_under_mutex'.split()}
 INDEPENDENT = {
     'habits.c': 'overwritten buffer_also_used_serially buffer_of_two_loops seeded_by_thread locks_own_output '
-                'generator_also_used_serially declared_workspace'.split(),
+                'generator_also_used_serially declared_workspace locks_often'.split(),
     'habits.cpp': 'scratch_vector seeded_by_item seeded_by_thread locks_own_output'.split()}
 LIBRARY = '-O2 -fPIC -shared'
 BUILDS = [
@@ -82,9 +83,24 @@ def test_buffers_generators_and_harmless_locks_stay_remote(make, remote, compile
 @pytest.mark.parametrize('case, cause', [
     ('numbered_buffers', 'calls omp_get_thread_num'),
     ('total', r"shares the thread-local variable 'hits' with total at \S+ outside the loop, in count "),
-    ('reads_under_mutex', r"takes a lock, and reads the output of item \d+ in the variable 'results'")])
+    ('reads_under_mutex', r"takes a lock .*, and reads the output of item \d+ in the variable 'results'"),
+    ('reads_after_fence', r'atomic operations, and reads the output of item \d+'),
+    ('reads_after_endless_section', 'uses memory near outputs too often')])
 def test_a_warning_names_the_cause(make, remote, case, cause):
     assert re.search(cause, outcomes(make(*BUILDS[0]), [case], *remote)[1])
+
+
+@pytest.mark.parametrize('flags', ['-O2', '-O2 -fno-pie -no-pie', '-O2 -fno-plt'])
+@pytest.mark.parametrize('variant, n_remote, cause', [
+    ('', ITEMS, ''),
+    ('-DIN_REGION', 0, r'may share the thread-local state of libmpfr\.so\.6 with '),
+    ('-DIN_REGION -DAS_SCRATCH', ITEMS, ''),
+    ('-DWITH_LOCALE', 0, r'the locale that uselocale \(\) sets in ')])
+def test_regions_may_make_settings_in_system_libraries(make, remote, flags, variant, n_remote, cause):
+    program = make('gcc', 'library_settings.c', f'{flags} {variant} -Wl,--no-as-needed -l:libmpfr.so.6')
+    outcomes(program, ['settings'], *ALONE, '--px-slots', 3)
+    counts, warnings = outcomes(program, ['settings'], *remote, '--px-slots', 2)
+    assert counts == {'settings': n_remote} and re.search(cause or '^$', warnings), warnings
 
 
 def test_one_local_thread_shares_its_variables_with_serial_code(make, remote):

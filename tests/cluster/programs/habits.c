@@ -546,13 +546,105 @@ APART static bool reads_anywhere (void)
            are_numbered ();
 }
 
-/* Even items change their element, and read one that no item changes. */
-static void lock_often (size_t i, void *unused)
+static void lock_often (void)
+{
+    for (int k = 0; k < 20000; k++) {
+        pthread_mutex_lock (&mutex);
+        pthread_mutex_unlock (&mutex);
+    }
+}
+
+static void number_after_many_locks (size_t i, void *unused)
+{
+    lock_often ();
+    number_under_lock (i, &(char){'m'});
+}
+
+APART static bool reads_after_many_locks (void)
+{
+    return RUN (number_after_many_locks, NULL) && are_numbered ();
+}
+
+static void number_after_own_uses (size_t i, void *n_uses)
 {
     work (i);
-    for (size_t k = 0; i % 2 == 0 && k < 1000 * i; k++) {
+    pthread_mutex_lock (&mutex);
+    for (long k = 0; k < *(const long *)n_uses; k++)
+        *(volatile long *)&results[i] = 0;
+    take_next_number (i);
+    pthread_mutex_unlock (&mutex);
+}
+
+APART static bool reads_late_in_section (void)
+{
+    return RUN (number_after_own_uses, &(long){5000}) && are_numbered ();
+}
+
+APART static bool reads_after_endless_section (void)
+{
+    return RUN (number_after_own_uses, &(long){1000000}) && are_numbered ();
+}
+
+/* Each item announces itself, and then counts the announcements. So at least one item sees all of them. */
+static void count_announcements (size_t i, void *has_fence)
+{
+    long n = 0;
+    work (i);
+    if (has_fence) {
+        __atomic_store_n (&results[i], 1, __ATOMIC_RELAXED);
+        atomic_thread_fence (memory_order_seq_cst);
+    } else {
+        __atomic_store_n (&results[i], 1, __ATOMIC_SEQ_CST);
+    }
+    for (int k = 0; k < N; k++)
+        n += __atomic_load_n (&results[k], __ATOMIC_SEQ_CST) != 0;
+    __atomic_store_n (&results[i], n, __ATOMIC_RELAXED);
+}
+
+static bool has_seen_all (void)
+{
+    for (int i = 0; i < N; i++) {
+        if (results[i] == N)
+            return true;
+    }
+    return false;
+}
+
+APART static bool reads_after_atomic_store (void)
+{
+    return RUN (count_announcements, NULL) && has_seen_all ();
+}
+
+APART static bool reads_after_fence (void)
+{
+    return RUN (count_announcements, results) && has_seen_all ();
+}
+
+static void store_after_many_locks (size_t i, void *processes)
+{
+    lock_often ();
+    ((pid_t *)processes)[i] = getpid ();
+}
+
+/* The output is on the heap, so it is not near the lock. */
+APART static bool locks_often (void)
+{
+    pid_t *processes = calloc (N, sizeof *processes);
+    const bool has_run = processes && px_parallel_for (0, N, store_after_many_locks, processes,
+                                                       PX_WRITES (processes)) == PX_OK;
+    if (has_run)
+        memcpy (hosts, processes, sizeof hosts);
+    free (processes);
+    return has_run;
+}
+
+/* Even items change their element, and read one that no item changes. */
+static void add_under_lock (size_t i, void *unused)
+{
+    work (i);
+    for (size_t k = 0; i % 2 == 0 && k < i; k++) {
         pthread_mutex_lock (&mutex);
-        results[i]++;
+        results[i] += 1000;
         pthread_mutex_unlock (&mutex);
     }
     if (i % 2 == 0)
@@ -563,7 +655,7 @@ APART static bool locks_own_output (void)
 {
     for (int i = 1; i < N; i += 2)
         results[i] = 1000L * i;
-    return RUN (lock_often, NULL) && are_multiples (1000);
+    return RUN (add_under_lock, NULL) && are_multiples (1000);
 }
 
 enum { STEPS = 400 };
@@ -711,7 +803,9 @@ static bool run (const char *name)
            CASE (deadline) || CASE (items_wait) || CASE (orphaned_without_barrier) ||
            CASE (team_size) || CASE (function_of_both) || CASE (callback) || CASE (last_value) ||
            CASE (serial_total) || CASE (generator_also_used_serially) ||
-           CASE (declared_workspace) || CASE (flag_after_work);
+           CASE (declared_workspace) || CASE (flag_after_work) || CASE (reads_after_many_locks) ||
+           CASE (reads_late_in_section) || CASE (reads_after_endless_section) ||
+           CASE (reads_after_atomic_store) || CASE (reads_after_fence) || CASE (locks_often);
 }
 
 int main (int argc, char **argv)

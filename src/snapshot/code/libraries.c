@@ -1,0 +1,127 @@
+/* Chooses the files whose code is read. Any other library may keep settings or results for each thread, if it has
+ * thread-local storage or keys. All of that counts as one variable, which each call of such a library uses. */
+#include "snapshot/code/functions.h"
+
+#include "base/prng.h"
+#include "module/imports.h"
+#include "module/scratch.h"
+#include "module/symbols.h"
+
+#define LIBRARY_SIZE_MAX (UINT64_C (64) << 20) /* a larger one would take seconds to read */
+
+typedef struct import_search {
+    pxi_functions *functions;
+    const pxi_object *caller, *library;
+    bool has_regions; /* the library has */
+} import_search;
+
+static const char *file_name (const pxi_object *object)
+{
+    const char *slash = strrchr (object->info.dlpi_name, '/');
+    return slash ? slash + 1 : object->info.dlpi_name;
+}
+
+/* Return whether a file imports or exports a name with this prefix, or needs such a library. */
+static bool names (const pxi_object *object, const char *prefix)
+{
+    return pxi_symbol_is_dynamic ((const void *)object->begin, prefix);
+}
+
+static bool has_regions (const pxi_object *object)
+{
+    return names (object, "GOMP_parallel") || names (object, "__kmpc_fork_call");
+}
+
+/* A BLAS keeps only buffers in its threads. */
+static bool is_exempt (const pxi_object *object)
+{
+    static const char *const blas[] = {"libopenblas", "libmkl_",    "libblis",
+                                       "libblas.",    "liblapack.", NULL};
+    return pxi_name_is_among (file_name (object), blas) ||
+           pxi_library_is_scratch (object->info.dlpi_name) ||
+           pxi_library_is_support (object->info.dlpi_name);
+}
+
+/* If the loop is in a plug-in, as of Python, the other files of the process have nothing to do with it. */
+static bool is_wanted (const pxi_objects *objects, pxi_object *object)
+{
+    const pxi_object *own = pxi_object_at (objects, objects->code);
+    const bool is_plugin = own && own != objects->first && !names (objects->first, "px_") &&
+                           !names (objects->first, file_name (own));
+    if (object == own || object == objects->first)
+        return object == own || !is_plugin;
+    return (!is_plugin || names (own, file_name (object))) &&
+           object->end - object->begin <= LIBRARY_SIZE_MAX && !is_exempt (object) &&
+           pxi_object_is_private (object);
+}
+
+/* ---- libraries that are not read -------------------------------------------------------------- */
+
+static bool is_unread_library (const pxi_object *object)
+{
+    return *object->info.dlpi_name && !object->is_private && !is_exempt (object);
+}
+
+/* The state may be in another library that this one needs, as that of MPC is in MPFR. */
+static bool has_thread_state (const pxi_objects *objects, const pxi_object *library)
+{
+    for (const pxi_object *at = objects->first; at; at = at->next) {
+        if (is_unread_library (at) && (at == library || names (library, file_name (at))) &&
+            (at->info.dlpi_tls_modid || names (at, "pthread_setspecific")))
+            return true;
+    }
+    return false;
+}
+
+/* A word that is not bound yet points into the caller's own file. */
+static void take_import (void *context, const pxi_import *import)
+{
+    const import_search *in = context;
+    pxi_functions *to = in->functions;
+    const pxi_object *owner =
+        import->is_table ? pxi_object_at (&to->objects, *(const uintptr_t *)import->at) : NULL;
+    if (owner == in->caller)
+        owner = pxi_object_at (&to->objects, pxi_imports_function (import->name));
+    if (owner == in->library)
+        to->objects.lacks_memory |=
+            !PXI_ARRAY_APPEND (to->library_calls, to->n_library_calls,
+                               (pxi_library_call){import->at, file_name (owner), in->has_regions});
+}
+
+static void find_library_calls (pxi_functions *functions, const pxi_object *caller)
+{
+    for (const pxi_object *at = functions->objects.first; at; at = at->next) {
+        if (!is_unread_library (at) || !names (caller, file_name (at)))
+            continue;
+        import_search in = {functions, caller, at, has_regions (at)};
+        if ((functions->has_regions || in.has_regions) &&
+            has_thread_state (&functions->objects, at))
+            pxi_imports_each (&caller->info, take_import, &in);
+    }
+}
+
+pxi_functions *pxi_functions_new (uintptr_t body)
+{
+    pxi_functions *functions = calloc (1, sizeof *functions);
+    if (!functions)
+        return NULL;
+    functions->objects.code = body;
+    functions->thread = (uintptr_t)__builtin_thread_pointer ();
+    pxi_objects_update (&functions->objects);
+    for (pxi_object *at = functions->objects.first; at; at = at->next) {
+        at->is_private = is_wanted (&functions->objects, at);
+        at->is_judged = true;
+        if (!at->is_private)
+            continue;
+        functions->files = pxi_mix64 (pxi_mix64 (functions->files + at->begin) + at->end);
+        functions->has_regions |= has_regions (at);
+    }
+    for (const pxi_object *at = functions->objects.first; at; at = at->next) {
+        if (at->is_private)
+            find_library_calls (functions, at);
+    }
+    functions->files = pxi_mix64 (functions->files + functions->n_library_calls);
+    if (functions->objects.lacks_memory)
+        pxi_functions_free (&functions);
+    return functions;
+}

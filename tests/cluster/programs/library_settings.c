@@ -1,0 +1,56 @@
+/* A loop whose items read settings that system libraries keep for each thread. Macros choose who makes them. The output
+ * is like that of habits.c. Debian's GCC needs MPFR, so that library is always installed, though not its header. */
+#include <locale.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include <peerexec/peerexec.h>
+
+long mpfr_get_default_prec (void);
+void mpfr_set_default_prec (long precision);
+
+enum { N = 16, PRECISION = 200 };
+static bool are_right[N];
+static pid_t hosts[N];
+
+static void read_settings (size_t i, void *unused)
+{
+#if !defined(IN_REGION) || defined(AS_SCRATCH)
+    mpfr_set_default_prec (PRECISION);
+#endif
+    usleep (2000);
+    hosts[i] = getpid ();
+    are_right[i] = mpfr_get_default_prec () == PRECISION;
+#ifdef WITH_LOCALE
+    are_right[i] &= MB_CUR_MAX > 1;
+#endif
+}
+
+int main (int argc, char **argv)
+{
+    int n_right = 0, n_remote = 0;
+    px_start (&argc, &argv);
+    mpfr_set_default_prec (PRECISION);
+#ifdef AS_SCRATCH
+    PX_TRY (px_scratch_library ("libmpfr"));
+#endif
+#pragma omp parallel
+    {
+        usleep (1);
+#ifdef IN_REGION
+        mpfr_set_default_prec (PRECISION);
+#endif
+#ifdef WITH_LOCALE
+        uselocale (newlocale (LC_CTYPE_MASK, "C.UTF-8", NULL));
+#endif
+    }
+    PX_TRY (px_parallel_for (0, N, read_settings, NULL, PX_WRITES (are_right), PX_WRITES (hosts)));
+    for (int i = 0; i < N; i++) {
+        n_right += are_right[i];
+        n_remote += hosts[i] != getpid ();
+    }
+    printf ("settings: %s %d\n", n_right == N ? "right" : "wrong", n_remote);
+    return 0;
+}
