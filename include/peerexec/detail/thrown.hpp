@@ -196,12 +196,13 @@ checked_recipe (const std::string &fingerprint, const std::function<thrower *(wr
     } catch (const std::exception &thrown) {
         const char *const what = thrown.what ();
         const std::string text = what ? what : "";
-        for (thrower *const function :
-             {throw_standard<std::runtime_error>, throw_standard<std::invalid_argument>,
-              throw_standard<std::logic_error>, throw_standard<std::domain_error>,
-              throw_standard<std::out_of_range>, throw_standard<std::length_error>,
-              throw_standard<std::range_error>, throw_standard<std::overflow_error>,
-              throw_standard<std::underflow_error>}) {
+        thrower *const functions[] = {
+            throw_standard<std::runtime_error>,  throw_standard<std::invalid_argument>,
+            throw_standard<std::logic_error>,    throw_standard<std::domain_error>,
+            throw_standard<std::out_of_range>,   throw_standard<std::length_error>,
+            throw_standard<std::range_error>,    throw_standard<std::overflow_error>,
+            throw_standard<std::underflow_error>};
+        for (thrower *const function : functions) {
             if (recipe.empty ())
                 recipe =
                     checked_recipe (fingerprint, [&] (writer &to) { return to (text), function; });
