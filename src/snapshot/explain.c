@@ -485,9 +485,8 @@ static const char *print_deed (pxi_printer *to, const pxi_stop *stop, const px_l
         pxi_print (
             to, "takes a lock or uses atomic operations, and uses memory near outputs too often to "
                 "check that it reads none of other items");
-        return "Take locks less often, compute in local variables, and store the results at the "
-               "end "
-               "of the item";
+        return "Take locks less often, and compute in local variables. Keep small outputs on the "
+               "heap, away from static variables and the linker's tables";
     case PXI_STOP_FLAG:
         pxi_print (
             to, "waits for a flag or other memory that has changed on this host during the loop");

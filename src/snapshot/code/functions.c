@@ -118,13 +118,33 @@ static void add_key (const reading *in, uintptr_t at, uint8_t access)
     add_use (in, (pxi_storage_use){at, PXI_KEYS_BYTES, "pthread_getspecific", .access = access});
 }
 
-static void note_library_call (const reading *in, uintptr_t at, uintptr_t word)
+static void add_library_use (const reading *in, uintptr_t at, const pxi_library_call *call)
+{
+    pxi_storage_use use = call->use;
+    use.at = at;
+    add_use (in, use);
+}
+
+static void note_import (const reading *in, uintptr_t at, uintptr_t word, bool is_taken)
 {
     PXI_EACH_OF (call, in->functions->library_calls, in->functions->n_library_calls) {
-        if (call->word == word)
-            add_use (in, (pxi_storage_use){at, PXI_LIBRARIES_BYTES, call->library,
-                                           .access = PXI_ACCESS_READ | PXI_ACCESS_WRITE,
-                                           .is_library = true, .has_regions = call->has_regions});
+        if (call->word != word)
+            continue;
+        add_library_use (in, at, call);
+        call->is_taken |= is_taken;
+    }
+}
+
+/* A call through a pointer may reach each library whose functions the program has taken. */
+static void note_computed_calls (reading *in, pxi_function *function)
+{
+    uintptr_t last = 0;
+    in->function = function;
+    PXI_EACH_OF (call, in->functions->library_calls, in->functions->n_library_calls) {
+        if (!function->has_computed_call || !call->is_taken || call->use.bytes.begin == last)
+            continue;
+        add_library_use (in, function->at, call);
+        last = call->use.bytes.begin;
     }
 }
 
@@ -206,7 +226,7 @@ static void read_call (reading *in, const pxi_instruction *one)
     in->function->has_computed_call |= !name && !one->target;
     note_arguments (in, name ? name : to ? to->name : "");
     add_link (in, one->at, to, true);
-    note_library_call (in, one->at, word);
+    note_import (in, one->at, word, false);
     in->first_argument = in->function->n_links;
     if (name || (to && (pxi_name_begins (to->name, "omp_") || pxi_name_begins (to->name, "GOMP_"))))
         note_callee (in, one->at, name ? name : to->name);
@@ -227,6 +247,7 @@ static void read_instruction (reading *in, const pxi_instruction *one)
         in->has_descriptor = true;
     } else if (one->address) {
         const char *name = import_at (in, one->address);
+        note_import (in, one->at, one->address, true);
         add_link (in, one->at,
                   name ? imported (in, one->address, name) : function_from (in, one->address),
                   false);
@@ -320,6 +341,8 @@ bool pxi_functions_read (pxi_functions *functions)
         qsort ((void *)in.by_name, functions->n, sizeof (pxi_function *), by_name);
         PXI_EACH_OF (at, functions->all, functions->n)
             read_function (&in, at);
+        PXI_EACH_OF (at, functions->all, functions->n)
+            note_computed_calls (&in, at);
         for (const pxi_object *at = functions->objects.first; at; at = at->next) {
             if (at->is_private)
                 read_tables (&in, at);

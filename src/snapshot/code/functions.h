@@ -26,14 +26,13 @@ typedef struct pxi_storage_use {
 
 /* State whose place is not known counts as a variable at an address that no real one has. */
 #define PXI_KEYS_BYTES ((pxi_extent){1, 2}) /* all keys of pthread_getspecific () */
-#define PXI_LIBRARIES_BYTES ((pxi_extent){2, 3})
-#define PXI_LOCALE_BYTES ((pxi_extent){3, 4})
+#define PXI_LOCALE_BYTES ((pxi_extent){2, 3})
 
 /* An imported function of a library that is not read, and has state for each thread. */
 typedef struct pxi_library_call {
-    uintptr_t word; /* of the linker */
-    const char *library;
-    bool has_regions;
+    uintptr_t word;      /* of the linker */
+    pxi_storage_use use; /* of that state, by each call */
+    bool is_taken;       /* code or data has the function's address */
 } pxi_library_call;
 
 typedef struct pxi_function_trap {

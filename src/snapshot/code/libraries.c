@@ -1,5 +1,5 @@
 /* Chooses the files whose code is read. Any other library may keep settings or results for each thread, if it has
- * thread-local storage or keys. All of that counts as one variable, which each call of such a library uses. */
+ * thread-local storage or keys. That state counts as one variable, which each call of the library uses. */
 #include "snapshot/code/functions.h"
 
 #include "base/prng.h"
@@ -9,10 +9,18 @@
 
 #define LIBRARY_SIZE_MAX (UINT64_C (64) << 20) /* a larger one would take seconds to read */
 
+/* An import from a library that is not read. */
+typedef struct library_import {
+    uintptr_t word;
+    const pxi_object *library;
+    bool is_taken;
+} library_import;
+
 typedef struct import_search {
     pxi_functions *functions;
-    const pxi_object *caller, *library;
-    bool has_regions; /* the library has */
+    const pxi_object *caller;
+    library_import *imports;
+    size_t n_imports;
 } import_search;
 
 static const char *file_name (const pxi_object *object)
@@ -62,42 +70,68 @@ static bool is_unread_library (const pxi_object *object)
     return *object->info.dlpi_name && !object->is_private && !is_exempt (object);
 }
 
-/* The state may be in another library that this one needs, as that of MPC is in MPFR. */
-static bool has_thread_state (const pxi_objects *objects, const pxi_object *library)
+/* A word that is not bound yet points into the caller's own file. Code at a fixed address takes the addresses of its
+ * stubs, and not those in the words. */
+static void take_import (void *context, const pxi_import *import)
 {
-    for (const pxi_object *at = objects->first; at; at = at->next) {
-        if (is_unread_library (at) && (at == library || names (library, file_name (at))) &&
-            (at->info.dlpi_tls_modid || names (at, "pthread_setspecific")))
+    import_search *in = context;
+    pxi_objects *objects = &in->functions->objects;
+    const pxi_object *owner =
+        import->is_copy ? NULL : pxi_object_at (objects, *(const uintptr_t *)import->at);
+    const bool is_taken = !import->is_table || !in->caller->info.dlpi_addr;
+    if (owner == in->caller)
+        owner = pxi_object_at (objects, pxi_imports_function (import->name));
+    if (owner && is_unread_library (owner))
+        objects->lacks_memory |= !PXI_ARRAY_APPEND (in->imports, in->n_imports,
+                                                    (library_import){import->at, owner, is_taken});
+}
+
+static bool is_imported (const import_search *in, const pxi_object *library)
+{
+    PXI_EACH_OF (import, in->imports, in->n_imports) {
+        if (import->library == library)
             return true;
     }
     return false;
 }
 
-/* A word that is not bound yet points into the caller's own file. */
-static void take_import (void *context, const pxi_import *import)
+/* The state may be in another library that this one needs, as that of MPC is in MPFR. */
+static void add_calls (const import_search *in, const pxi_object *library)
 {
-    const import_search *in = context;
     pxi_functions *to = in->functions;
-    const pxi_object *owner =
-        import->is_table ? pxi_object_at (&to->objects, *(const uintptr_t *)import->at) : NULL;
-    if (owner == in->caller)
-        owner = pxi_object_at (&to->objects, pxi_imports_function (import->name));
-    if (owner == in->library)
-        to->objects.lacks_memory |=
-            !PXI_ARRAY_APPEND (to->library_calls, to->n_library_calls,
-                               (pxi_library_call){import->at, file_name (owner), in->has_regions});
+    const bool has_own_regions = has_regions (library);
+    if (!to->has_regions && !has_own_regions)
+        return;
+    for (const pxi_object *at = to->objects.first; at; at = at->next) {
+        if (!is_unread_library (at) || (at != library && !names (library, file_name (at))) ||
+            (!at->info.dlpi_tls_modid && !names (at, "pthread_setspecific")))
+            continue;
+        const pxi_storage_use use = {.bytes = {at->begin, at->begin + 1},
+                                     .name = file_name (at),
+                                     .access = PXI_ACCESS_READ | PXI_ACCESS_WRITE,
+                                     .is_library = true,
+                                     .has_regions = has_own_regions};
+        PXI_EACH_OF (import, in->imports, in->n_imports) {
+            if (import->library == library)
+                to->objects.lacks_memory |=
+                    !PXI_ARRAY_APPEND (to->library_calls, to->n_library_calls,
+                                       (pxi_library_call){import->word, use, import->is_taken});
+        }
+    }
 }
 
-static void find_library_calls (pxi_functions *functions, const pxi_object *caller)
+static void find_library_calls (pxi_functions *functions)
 {
-    for (const pxi_object *at = functions->objects.first; at; at = at->next) {
-        if (!is_unread_library (at) || !names (caller, file_name (at)))
-            continue;
-        import_search in = {functions, caller, at, has_regions (at)};
-        if ((functions->has_regions || in.has_regions) &&
-            has_thread_state (&functions->objects, at))
-            pxi_imports_each (&caller->info, take_import, &in);
+    import_search in = {.functions = functions};
+    for (in.caller = functions->objects.first; in.caller; in.caller = in.caller->next) {
+        if (in.caller->is_private)
+            pxi_imports_each (&in.caller->info, take_import, &in);
     }
+    for (const pxi_object *at = functions->objects.first; at; at = at->next) {
+        if (is_imported (&in, at))
+            add_calls (&in, at);
+    }
+    free (in.imports);
 }
 
 pxi_functions *pxi_functions_new (uintptr_t body)
@@ -116,10 +150,7 @@ pxi_functions *pxi_functions_new (uintptr_t body)
         functions->files = pxi_mix64 (pxi_mix64 (functions->files + at->begin) + at->end);
         functions->has_regions |= has_regions (at);
     }
-    for (const pxi_object *at = functions->objects.first; at; at = at->next) {
-        if (at->is_private)
-            find_library_calls (functions, at);
-    }
+    find_library_calls (functions);
     functions->files = pxi_mix64 (functions->files + functions->n_library_calls);
     if (functions->objects.lacks_memory)
         pxi_functions_free (&functions);

@@ -218,6 +218,7 @@ static void set_up (const pxi_snapshot_plan *plan, const pxi_sandbox_start *star
     self->levels = list_area (6);
     self->received = list_area (7);
     self->breakpoints = list_area (8);
+    self->locks.read = list_area (9);
     pxi_inner_start_clock ();
     const stack_t stack = {.ss_sp = self->signal_stack, .ss_size = sizeof self->signal_stack};
     NEED (SYS_sigaltstack, &stack);
@@ -282,7 +283,8 @@ static __attribute__ ((noinline)) bool run_items (const px_loop *def, int64_t be
         self->item_end =
             self->item + (int64_t)pxi_min (self->chunk.step, (uint64_t)(end - self->item));
         goes_on = !def->run (def->context, self->item, self->item_end, total);
-        if ((self->locks.depth && !self->locks.is_continuous) || self->locks.n_read)
+        if ((self->locks.depth && !self->locks.is_continuous) ||
+            self->locks.read.end > self->locks.read.begin)
             pxi_traps_end_item ();
     }
     pxi_traps_end_section ();

@@ -19,8 +19,8 @@
 #define HEAP_ADDRESS (PXI_SANDBOX_BEGIN + 0xb7300000)
 #define POOL_ADDRESS (PXI_SANDBOX_END - (UINT64_C (1) << 36)) /* of the buffers for OpenBLAS */
 #define LIST_SIZE (UINT64_C (1) << 34)
-#define IDENTITY_ADDRESS (POOL_ADDRESS - LIST_SIZE)      /* of the values of pthread_self () */
-#define LISTS_ADDRESS (IDENTITY_ADDRESS - 9 * LIST_SIZE) /* of the other areas */
+#define IDENTITY_ADDRESS (POOL_ADDRESS - LIST_SIZE)       /* of the values of pthread_self () */
+#define LISTS_ADDRESS (IDENTITY_ADDRESS - 10 * LIST_SIZE) /* of the other areas */
 #define ITEM_STACK_END LISTS_ADDRESS /* the stacks of inner sandboxes continue it */
 #define HEAP_LIMIT (ITEM_STACK_END - 2 * PXI_ITEM_STACK_MAX)
 
@@ -49,16 +49,13 @@ typedef struct declared_row {
     const px_memory *memory;
 } declared_row;
 
-enum { LOCKED_READS_MAX = 256 };
-
 /* The critical sections of items. */
 typedef struct locks {
     uint32_t depth;    /* locks that the item is known to hold */
     uint64_t selected; /* 1 plus the first unit of the chunk whose foreign pages are selected */
-    int64_t spent_ns, step_ns;        /* CPU time of all steps, and at the beginning of this one */
-    uintptr_t read[LOCKED_READS_MAX]; /* elements of PX_MEMORY_ANYWHERE, in this item */
-    uint32_t n_read;
-    bool is_continuous; /* the items are watched without regard to their locks */
+    int64_t spent_ns, step_ns; /* CPU time of all steps, and at the beginning of this one */
+    area read;                 /* addresses in elements of PX_MEMORY_ANYWHERE, in this item */
+    bool is_continuous;        /* the items are watched without regard to their locks */
     bool is_hidden, is_stepping, is_updating;
 } locks;
 

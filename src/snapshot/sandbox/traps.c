@@ -15,10 +15,15 @@
 #include "base/number.h"
 
 enum { BREAKPOINT = 0xcc, TRAP_FLAG = 0x100 };
-/* Steps may take a fixed time and a part of the sandbox's time: before the items are watched continuously, and before
- * they stop. */
-enum { FOLLOWING_NS = 50000000, FOLLOWING_PARTS = 8, WATCHING_NS = 500000000, WATCHING_PARTS = 2 };
-enum { SIGNALS_NS = 10000 }; /* the kernel's part of a step, which no clock counts */
+/* Steps may take a fixed time and a part of the sandbox's CPU time: before the items are watched continuously, and
+ * before they stop. */
+enum {
+    FOLLOWING_NS = 100000000,
+    FOLLOWING_PARTS = 16,
+    WATCHING_NS = 250000000,
+    WATCHING_PARTS = 4
+};
+enum { SIGNALS_NS = 10000 }; /* of a step, outside of the handlers that time it */
 
 typedef struct breakpoint {
     const pxi_trap *trap;
@@ -39,10 +44,10 @@ static void set (breakpoint *one, bool is_set)
     one->is_set = is_set;
 }
 
+/* Call it during a step. */
 static bool has_time (int64_t free_ns, int64_t n_parts)
 {
-    const int64_t age_ns = pxi_sandbox_clock_ns (CLOCK_MONOTONIC) - SANDBOX->began_ns;
-    return SANDBOX->locks.spent_ns < free_ns + age_ns / n_parts;
+    return SANDBOX->locks.spent_ns < free_ns + SANDBOX->locks.step_ns / n_parts;
 }
 
 void pxi_traps_update (void)
@@ -181,24 +186,21 @@ static bool has_changed (pxi_extent bytes)
 /* The submitter validates the elements that an item changes, so it may read these. */
 static void check_elements (void)
 {
-    locks *self = &SANDBOX->locks;
-    while (self->n_read) {
-        const uintptr_t address = self->read[--self->n_read];
-        if (!has_changed (element_at (address)))
-            pxi_audit_stop (PXI_STOP_LOCKED, address, NULL);
+    area *read = &SANDBOX->locks.read;
+    EACH_IN (const uintptr_t, address, read) {
+        if (!has_changed (element_at (*address)))
+            pxi_audit_stop (PXI_STOP_LOCKED, *address, NULL);
     }
+    read->end = read->begin;
 }
 
 static void check_read (uintptr_t address, const ucontext_t *context)
 {
-    locks *self = &SANDBOX->locks;
     if (!is_foreign (address))
         return;
     if (element_at (address).end == address)
         pxi_sandbox_stop (&(pxi_stop){.kind = PXI_STOP_LOCKED, .address = address}, context);
-    if (self->n_read == LOCKED_READS_MAX)
-        check_elements ();
-    self->read[self->n_read++] = address;
+    *(uintptr_t *)pxi_sandbox_grow (&SANDBOX->locks.read, sizeof address) = address;
 }
 
 /* ---- critical sections ------------------------------------------------------------------------ */

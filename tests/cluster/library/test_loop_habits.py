@@ -20,7 +20,7 @@ SHARED = {
     'habits.cpp': 'collected seeded_by_region virtual_total reads_under_mutex'.split()}
 INDEPENDENT = {
     'habits.c': 'overwritten buffer_also_used_serially buffer_of_two_loops seeded_by_thread locks_own_output '
-                'generator_also_used_serially declared_workspace locks_often'.split(),
+                'generator_also_used_serially declared_workspace locks_often normalizes_under_lock'.split(),
     'habits.cpp': 'scratch_vector seeded_by_item seeded_by_thread locks_own_output'.split()}
 LIBRARY = '-O2 -fPIC -shared'
 BUILDS = [
@@ -94,6 +94,7 @@ def test_a_warning_names_the_cause(make, remote, case, cause):
 @pytest.mark.parametrize('variant, n_remote, cause', [
     ('', ITEMS, ''),
     ('-DIN_REGION', 0, r'may share the thread-local state of libmpfr\.so\.6 with '),
+    ('-DIN_REGION -DBY_POINTER', 0, 'may share the thread-local state of libmpfr'),
     ('-DIN_REGION -DAS_SCRATCH', ITEMS, ''),
     ('-DWITH_LOCALE', 0, r'the locale that uselocale \(\) sets in ')])
 def test_regions_may_make_settings_in_system_libraries(make, remote, flags, variant, n_remote, cause):

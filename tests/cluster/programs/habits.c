@@ -638,17 +638,43 @@ APART static bool locks_often (void)
     return has_run;
 }
 
+enum { SHARE = 260 };
+
+/* The item reads all its elements before it changes the first. Only one item is slow to watch. */
+static void normalize (size_t i, void *all)
+{
+    volatile long *own = (long *)all + i * SHARE;
+    long sum = 0;
+    work (i);
+    if (i > 0)
+        return;
+    pthread_mutex_lock (&mutex);
+    for (int k = 0; k < SHARE; k++)
+        sum += own[k];
+    for (int k = 0; k < SHARE; k++)
+        own[k] = sum + 1;
+    pthread_mutex_unlock (&mutex);
+}
+
+APART static bool normalizes_under_lock (void)
+{
+    static long all[N * SHARE];
+    return px_parallel_for (0, N, normalize, all,
+                            PX_WRITES_ANYWHERE (all, sizeof all / sizeof *all),
+                            PX_WRITES (hosts)) == PX_OK &&
+           all[SHARE - 1] == 1;
+}
+
 /* Even items change their element, and read one that no item changes. */
 static void add_under_lock (size_t i, void *unused)
 {
     work (i);
-    for (size_t k = 0; i % 2 == 0 && k < i; k++) {
-        pthread_mutex_lock (&mutex);
-        results[i] += 1000;
-        pthread_mutex_unlock (&mutex);
-    }
-    if (i % 2 == 0)
-        results[i] += results[i + 1] - 1000 * ((long)i + 1);
+    if (i % 2)
+        return;
+    pthread_mutex_lock (&mutex);
+    results[i] += 1000 * (long)i;
+    pthread_mutex_unlock (&mutex);
+    results[i] += results[i + 1] - 1000 * ((long)i + 1);
 }
 
 APART static bool locks_own_output (void)
@@ -805,7 +831,8 @@ static bool run (const char *name)
            CASE (serial_total) || CASE (generator_also_used_serially) ||
            CASE (declared_workspace) || CASE (flag_after_work) || CASE (reads_after_many_locks) ||
            CASE (reads_late_in_section) || CASE (reads_after_endless_section) ||
-           CASE (reads_after_atomic_store) || CASE (reads_after_fence) || CASE (locks_often);
+           CASE (reads_after_atomic_store) || CASE (reads_after_fence) || CASE (locks_often) ||
+           CASE (normalizes_under_lock);
 }
 
 int main (int argc, char **argv)

@@ -15,6 +15,12 @@ enum { N = 16, PRECISION = 200 };
 static bool are_right[N];
 static pid_t hosts[N];
 
+#ifdef BY_POINTER
+static long (*volatile get_precision) (void) = mpfr_get_default_prec;
+#else
+#define get_precision mpfr_get_default_prec
+#endif
+
 static void read_settings (size_t i, void *unused)
 {
 #if !defined(IN_REGION) || defined(AS_SCRATCH)
@@ -22,7 +28,7 @@ static void read_settings (size_t i, void *unused)
 #endif
     usleep (2000);
     hosts[i] = getpid ();
-    are_right[i] = mpfr_get_default_prec () == PRECISION;
+    are_right[i] = get_precision () == PRECISION;
 #ifdef WITH_LOCALE
     are_right[i] &= MB_CUR_MAX > 1;
 #endif
