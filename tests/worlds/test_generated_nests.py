@@ -69,7 +69,7 @@ def test_each_level_uses_results_of_other_processes(build, joining, fix, program
 def test_a_host_fails_while_it_runs_a_level(build, scratch, lan, role, level, accident):
     seed = 3 * level + (accident == signal.SIGSTOP) + 2 * (role == 'master')
     command = build / 'tests/worlds' / PROGRAMS[seed % 2], seed, f'held={level}'
-    options = '--px-nest-loops', '--px-want', 3, *['--px-not-here'] * (seed % 3 > 0)
+    options = '--px-nest-loops', '--px-want', 2, *['--px-not-here'] * (seed % 3 > 0)  # the third may fail at once
     with Cluster(build, scratch, lan) as cluster:
         workers = [cluster.add(f'level{level}', slots=6) for _ in range(3)]
         program = cluster.start(*command[1:], program=command[0], options=options, host_name=f'level{level}')
