@@ -269,12 +269,15 @@ static uint64_t allocates (loop *of, size_t i, uint64_t x)
     return x;
 }
 
+/* Only three items do it, since frequent locks keep a loop local. */
 static uint64_t locks (loop *of, size_t i, uint64_t x)
 {
     static pthread_mutex_t recursive = PTHREAD_RECURSIVE_MUTEX_INITIALIZER_NP;
     static pthread_rwlock_t readers = PTHREAD_RWLOCK_INITIALIZER;
     static pthread_cond_t condition = PTHREAD_COND_INITIALIZER;
     static atomic_int n_references;
+    if ((i - of->begin) % ((of->end - of->begin) / 3 + 1))
+        return x;
     n_references++;
     CHECK (!pthread_rwlock_rdlock (&readers) && !pthread_mutex_lock (&mutex));
     CHECK (!pthread_mutex_lock (&recursive) && !pthread_mutex_trylock (&recursive));
@@ -339,11 +342,9 @@ static uint64_t nests (loop *of, size_t i, uint64_t x)
 
 static uint64_t scratches (loop *of, size_t i, uint64_t x)
 {
-    pthread_mutex_lock (&mutex);
-    of->scratch[0]++;
-    of->scratch[x % of->scratch_size]++;
-    of->scratch[of->scratch_size - 1]++;
-    pthread_mutex_unlock (&mutex);
+    __atomic_fetch_add (&of->scratch[0], 1, __ATOMIC_RELAXED);
+    __atomic_fetch_add (&of->scratch[x % of->scratch_size], 1, __ATOMIC_RELAXED);
+    __atomic_fetch_add (&of->scratch[of->scratch_size - 1], 1, __ATOMIC_RELAXED);
     return x;
 }
 

@@ -66,21 +66,25 @@ static void increment (uint8_t *memory, const use *uses, size_t n, int by)
     }
 }
 
-/* The sleep between reading and writing lets a result that is applied too early show. */
+/* The sleep between reading and writing lets a result that is applied too early show. A sandbox has one
+ * thread, so it needs no lock, and would stop an item that uses its outputs so often under one. */
 static void item (size_t i, void *context)
 {
     loop *of = context;
     static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-    pthread_mutex_lock (&lock);
+    const bool is_remote = getpid () != own_pid;
+    if (!is_remote)
+        pthread_mutex_lock (&lock);
     uint8_t *seen = of->records[i].seen;
     for (const use *at = of->uses[i]; at < of->uses[i] + of->n_uses; at++)
         seen = mempcpy (seen, arena + at->offset, at->size);
     if (of->sleep_us)
         usleep (of->sleep_us);
     increment (arena, of->uses[i], of->n_uses, 1);
-    pthread_mutex_unlock (&lock);
+    if (!is_remote)
+        pthread_mutex_unlock (&lock);
     of->records[i].pointer = arena + of->uses[i][0].offset;
-    of->records[i].was_remote = getpid () != own_pid;
+    of->records[i].was_remote = is_remote;
 }
 
 /* ---- drawing ---------------------------------------------------------------------------------- */

@@ -283,9 +283,7 @@ static __attribute__ ((noinline)) bool run_items (const px_loop *def, int64_t be
         self->item_end =
             self->item + (int64_t)pxi_min (self->chunk.step, (uint64_t)(end - self->item));
         goes_on = !def->run (def->context, self->item, self->item_end, total);
-        if ((self->locks.depth && !self->locks.is_continuous) ||
-            self->locks.read.end > self->locks.read.begin)
-            pxi_traps_end_item ();
+        pxi_traps_end_item ();
     }
     pxi_traps_end_section ();
     return goes_on;

@@ -55,7 +55,11 @@ typedef struct locks {
     uint64_t selected; /* 1 plus the first unit of the chunk whose foreign pages are selected */
     int64_t spent_ns, step_ns; /* CPU time of all steps, and at the beginning of this one */
     area read;                 /* addresses in elements of PX_MEMORY_ANYWHERE, in this item */
-    bool is_continuous;        /* the items are watched without regard to their locks */
+    int64_t item;              /* that took the last lock */
+    uint64_t n_taken;          /* by that item */
+    pxi_stop unwatched;        /* where the item was when watching had become too slow */
+    bool has_given_up;
+    bool is_continuous; /* the items are watched without regard to their locks */
     bool is_hidden, is_stepping, is_updating;
 } locks;
 
@@ -256,7 +260,8 @@ void pxi_traps_update (void);
 bool pxi_traps_handle (int signal, const siginfo_t *info, bool is_write, ucontext_t *context);
 /* Stop watching the item's critical section, if it has one. */
 void pxi_traps_end_section (void);
-/* Do the same, and stop if the item has read elements under a lock that it has not changed. */
+/* Do the same, unless the chunk is watched continuously. Stop if the item has read elements under a lock that it has
+ * not changed, or was not watched to its end. */
 void pxi_traps_end_item (void);
 
 /* ---- main.c ---- */

@@ -4,8 +4,9 @@
  * because it would not see their changes. For that time, the pages with such outputs are inaccessible. Any other access
  * to these pages is executed as a single step.
  *
- * No access goes unchecked. If locks are too frequent to follow, the items are watched continuously, as if they always
- * held one. If that is too slow as well, they stop. */
+ * No access goes unchecked. If an item takes too many locks to follow them, the rest of its chunk is watched
+ * continuously, as if it always held one. If watching is too slow in either way, the item runs freely and stops at its
+ * end, so that one which spins is still reported as waiting. */
 #include "snapshot/sandbox/state.h"
 
 #if defined(__x86_64__) /* other architectures have no snapshots: see absent.c */
@@ -23,6 +24,7 @@ enum {
     WATCHING_NS = 250000000,
     WATCHING_PARTS = 4
 };
+enum { FEW_LOCKS = 16 };     /* of an item, which are always followed */
 enum { SIGNALS_NS = 10000 }; /* of a step, outside of the handlers that time it */
 
 typedef struct breakpoint {
@@ -57,8 +59,9 @@ void pxi_traps_update (void)
         SANDBOX->breakpoints.end == SANDBOX->breakpoints.begin)
         return;
     self->is_updating = true;
+    const bool follows_locks = !self->is_continuous && !self->has_given_up;
     EACH_IN (breakpoint, at, &SANDBOX->breakpoints) {
-        if (!(at->is_lock && self->is_continuous) && pxi_pager_is_mapped (at->at))
+        if ((!at->is_lock || follows_locks) && pxi_pager_is_mapped (at->at))
             set (at, true);
     }
     self->is_updating = false;
@@ -225,8 +228,14 @@ void pxi_traps_end_section (void)
 
 void pxi_traps_end_item (void)
 {
+    const locks *self = &SANDBOX->locks;
+    if ((!self->depth || self->is_continuous) && self->read.end == self->read.begin &&
+        !self->has_given_up)
+        return;
     pxi_traps_end_section ();
     check_elements ();
+    if (self->has_given_up)
+        pxi_sandbox_report (&SANDBOX->locks.unwatched);
 }
 
 static void prepare_step (void)
@@ -238,8 +247,13 @@ static void prepare_step (void)
 
 static void begin_step (ucontext_t *context)
 {
-    if (!has_time (WATCHING_NS, WATCHING_PARTS))
-        pxi_sandbox_stop (&(pxi_stop){.kind = PXI_STOP_UNWATCHED}, context);
+    locks *self = &SANDBOX->locks;
+    if (!self->has_given_up && SANDBOX->item != SANDBOX->item_end &&
+        !has_time (WATCHING_NS, WATCHING_PARTS)) {
+        self->has_given_up = true;
+        self->unwatched.kind = PXI_STOP_UNWATCHED;
+        pxi_sandbox_trace (&self->unwatched.trace, context);
+    }
     context->uc_mcontext.gregs[REG_EFL] |= TRAP_FLAG;
 }
 
@@ -249,7 +263,7 @@ static void end_step (ucontext_t *context)
     context->uc_mcontext.gregs[REG_EFL] &= ~(greg_t)TRAP_FLAG;
     self->is_stepping = false;
     pxi_traps_update ();
-    hide (self->depth > 0 || self->is_continuous);
+    hide ((self->depth > 0 || self->is_continuous) && !self->has_given_up);
     self->spent_ns += pxi_sandbox_clock_ns (CLOCK_THREAD_CPUTIME_ID) - self->step_ns + SIGNALS_NS;
 }
 
@@ -266,7 +280,9 @@ static void count_lock (pxi_trap_kind kind)
         select_foreign_pages ();
     self->selected = all->chunk.begin + 1;
     self->depth++;
-    self->is_continuous = self->is_continuous || !has_time (FOLLOWING_NS, FOLLOWING_PARTS);
+    self->n_taken = self->item == all->item ? self->n_taken + 1 : 1;
+    self->item = all->item;
+    self->is_continuous |= self->n_taken > FEW_LOCKS && !has_time (FOLLOWING_NS, FOLLOWING_PARTS);
 }
 
 static bool meet_breakpoint (ucontext_t *context)
