@@ -51,6 +51,8 @@ typedef struct pxi_prospect {
 typedef struct pxi_prospects {
     double promise_ns;  /* the longest time for which a worker has been computing */
     double expected_ns; /* for the rest of the outermost loop, on the local slots */
+    double sure_ns;     /* the promise without the waits that may have another cause */
+    bool is_fetching;   /* a worker waits for the program's data */
 } pxi_prospects;
 
 void pxi_balance_add_prospect (pxi_prospects *all, const pxi_prospect *one, bool is_outermost);

@@ -108,6 +108,22 @@ Test (balance, a_worker_is_worth_waiting_for_unless_it_mostly_fetches_data)
     cr_assert_float_eq (promise_ns (50 * MB, 1000), 8 * SECOND, 5 * TICK);
 }
 
+Test (balance, a_branch_that_waits_beside_one_that_fetches_promises_nothing)
+{
+    const pxi_prospect fetches = {.away_ns = SECOND,
+                                  .traffic = {SECOND, SECOND, .pending_ns = TICK}};
+    const pxi_prospect waits = {.away_ns = SECOND, .traffic = {.pending_ns = SECOND}};
+    pxi_prospects all = {0};
+    pxi_balance_add_prospect (&all, &waits, false);
+    cr_assert_float_eq (all.promise_ns, SECOND, 1, "it may only be starting a sandbox");
+    pxi_balance_add_prospect (&all, &fetches, false);
+    cr_assert_float_eq (all.promise_ns, 0, 1);
+    pxi_balance_add_prospect (&all, &waits, false);
+    cr_assert_float_eq (all.promise_ns, 0, 1);
+    pxi_balance_add_prospect (&all, &(pxi_prospect){.away_ns = SECOND / 2}, false);
+    cr_assert_float_eq (all.promise_ns, SECOND / 2, 1, "this one computes");
+}
+
 Test (balance, only_the_outermost_loop_foresees_work_and_not_without_limit)
 {
     pxi_prospects all = {0};
