@@ -11,7 +11,7 @@
 
 /* An import from a library that is not read. */
 typedef struct library_import {
-    uintptr_t word;
+    uintptr_t word; /* UINTPTR_MAX = the function comes from dlsym () */
     const pxi_object *library;
     bool is_taken;
 } library_import;
@@ -86,6 +86,22 @@ static void take_import (void *context, const pxi_import *import)
                                                     (library_import){import->at, owner, is_taken});
 }
 
+/* dlsym () may return a function of any library that the caller needs, or that only dlopen () can have loaded. */
+static void take_lookups (import_search *in)
+{
+    pxi_objects *objects = &in->functions->objects;
+    for (const pxi_object *library = objects->first; library; library = library->next) {
+        if (!is_unread_library (library))
+            continue;
+        const pxi_object *user = objects->first;
+        while (user && (user == library || !names (user, file_name (library))))
+            user = user->next;
+        if (!user || names (in->caller, file_name (library)))
+            objects->lacks_memory |= !PXI_ARRAY_APPEND (
+                in->imports, in->n_imports, (library_import){UINTPTR_MAX, library, true});
+    }
+}
+
 static bool is_imported (const import_search *in, const pxi_object *library)
 {
     PXI_EACH_OF (import, in->imports, in->n_imports) {
@@ -124,8 +140,11 @@ static void find_library_calls (pxi_functions *functions)
 {
     import_search in = {.functions = functions};
     for (in.caller = functions->objects.first; in.caller; in.caller = in.caller->next) {
-        if (in.caller->is_private)
-            pxi_imports_each (&in.caller->info, take_import, &in);
+        if (!in.caller->is_private)
+            continue;
+        pxi_imports_each (&in.caller->info, take_import, &in);
+        if (functions->has_regions && names (in.caller, "dlsym"))
+            take_lookups (&in);
     }
     for (const pxi_object *at = functions->objects.first; at; at = at->next) {
         if (is_imported (&in, at))

@@ -95,10 +95,13 @@ def test_a_warning_names_the_cause(make, remote, case, cause):
     ('', ITEMS, ''),
     ('-DIN_REGION', 0, r'may share the thread-local state of libmpfr\.so\.6 with '),
     ('-DIN_REGION -DBY_POINTER', 0, 'may share the thread-local state of libmpfr'),
+    ('-DIN_REGION -DBY_DLSYM', 0, 'may share the thread-local state of libmpfr'),
+    ('-DBY_DLSYM', ITEMS, ''),
     ('-DIN_REGION -DAS_SCRATCH', ITEMS, ''),
     ('-DWITH_LOCALE', 0, r'the locale that uselocale \(\) sets in ')])
 def test_regions_may_make_settings_in_system_libraries(make, remote, flags, variant, n_remote, cause):
-    program = make('gcc', 'library_settings.c', f'{flags} {variant} -Wl,--no-as-needed -l:libmpfr.so.6')
+    library = '' if 'BY_DLSYM' in variant else '-Wl,--no-as-needed -l:libmpfr.so.6'
+    program = make('gcc', 'library_settings.c', f'{flags} {variant} {library}')
     outcomes(program, ['settings'], *ALONE, '--px-slots', 3)
     counts, warnings = outcomes(program, ['settings'], *remote, '--px-slots', 2)
     assert counts == {'settings': n_remote} and re.search(cause or '^$', warnings), warnings

@@ -1,5 +1,6 @@
 /* A loop whose items read settings that system libraries keep for each thread. Macros choose who makes them. The output
  * is like that of habits.c. Debian's GCC needs MPFR, so that library is always installed, though not its header. */
+#include <dlfcn.h>
 #include <locale.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -15,7 +16,11 @@ enum { N = 16, PRECISION = 200 };
 static bool are_right[N];
 static pid_t hosts[N];
 
-#ifdef BY_POINTER
+#ifdef BY_DLSYM
+static long (*get_precision) (void);
+static void (*set_precision) (long);
+#define mpfr_set_default_prec set_precision
+#elif defined(BY_POINTER)
 static long (*volatile get_precision) (void) = mpfr_get_default_prec;
 #else
 #define get_precision mpfr_get_default_prec
@@ -38,6 +43,11 @@ int main (int argc, char **argv)
 {
     int n_right = 0, n_remote = 0;
     px_start (&argc, &argv);
+#ifdef BY_DLSYM
+    void *library = dlopen ("libmpfr.so.6", RTLD_NOW);
+    *(void **)&get_precision = dlsym (library, "mpfr_get_default_prec");
+    *(void **)&set_precision = dlsym (library, "mpfr_set_default_prec");
+#endif
     mpfr_set_default_prec (PRECISION);
 #ifdef AS_SCRATCH
     PX_TRY (px_scratch_library ("libmpfr"));
