@@ -185,14 +185,15 @@ def test_inner_loops_that_are_too_small_for_other_hosts_are_explained(cluster):
     assert warnings.count('its inner loops are too small') == 1, warnings
 
 
-@pytest.mark.parametrize('slots', [1, 2])
-def test_the_only_call_of_a_recursion_in_place_leaves_a_slow_worker_and_says_so(cluster, slots):
-    """The worker has a slot for every level. The first chunk alone has 9.6 MiB, so it must never get all of them."""
+@pytest.mark.parametrize('slots, mbits', [(1, 10), (2, 20)])
+def test_the_only_call_of_a_recursion_in_place_leaves_a_slow_worker_and_says_so(cluster, slots, mbits):
+    """The worker has a slot for every level. The first chunk alone has 9.6 MiB, so it must never get all of them.
+    Sending costs nothing while the local slots have other work, so the link must be too slow to finish by then."""
     expected, warnings = run_case(cluster, 'in_place', '--px-slots', 8)
     assert not warnings
     worker = cluster.add(slots=16)
-    run('tc', 'qdisc', 'add', 'dev', worker.interface.port, *'root tbf rate 20mbit burst 64kb latency 50ms'.split(),
-        check=True)
+    run('tc', 'qdisc', 'add', 'dev', worker.interface.port,
+        *f'root tbf rate {mbits}mbit burst 64kb latency 50ms'.split(), check=True)
     found, warnings = run_case(cluster, 'in_place', 'waits', '--px-slots', slots)
     assert found == expected
     assert re.findall("the loop '(.*?)' and its inner loops stay on this host", warnings) == ['rewrite'], warnings
