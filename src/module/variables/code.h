@@ -59,8 +59,7 @@ typedef struct pxi_instruction {
     int base; /* a register */
     bool is_indexed, is_in_thread;
     bool is_relocatable; /* the displacement has four bytes, as each one that a linker fills in */
-    bool
-        is_barrier; /* an atomic exchange or a fence, after which loads must see the stores of other threads */
+    bool is_barrier;     /* an atomic exchange or a fence */
     /* If it moves or adds a number or the operand to a register. */
     enum { PXI_OTHER_OPERATION, PXI_MOVE, PXI_ADD } operation;
     int result;     /* that register */

@@ -25,8 +25,7 @@ typedef struct import_search {
 
 static const char *file_name (const pxi_object *object)
 {
-    const char *slash = strrchr (object->info.dlpi_name, '/');
-    return slash ? slash + 1 : object->info.dlpi_name;
+    return basename (object->info.dlpi_name);
 }
 
 /* Return whether a file imports or exports a name with this prefix, or needs such a library. */

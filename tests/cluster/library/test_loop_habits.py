@@ -83,7 +83,8 @@ def test_buffers_generators_and_harmless_locks_stay_remote(make, remote, compile
 @pytest.mark.parametrize('case, cause', [
     ('numbered_buffers', 'calls omp_get_thread_num'),
     ('total', r"shares the thread-local variable 'hits' with total at \S+ outside the loop, in count "),
-    ('reads_under_mutex', r"takes a lock .*, and reads the output of item \d+ in the variable 'results'"),
+    ('reads_under_mutex',
+     r"takes a lock or uses atomic operations, and reads the output of item \d+ in the variable 'results'"),
     ('reads_after_fence', r'atomic operations, and reads the output of item \d+'),
     ('reads_after_endless_section', 'uses memory near outputs too often')])
 def test_a_warning_names_the_cause(make, remote, case, cause):
