@@ -82,15 +82,19 @@ static double promise_ns (const pxi_prospect *of)
                : of->away_ns;
 }
 
-/* Branches share the network. While one fetches, the others may get too few bytes to show that they do the same. */
+/* Branches share the link to a worker. While one fills it, a later chunk may not even learn that it lacks pages. */
+bool pxi_balance_is_behind (const pxi_prospect *one, const pxi_prospect *other)
+{
+    const pxi_traffic *traffic = &other->traffic;
+    return one->peer == other->stalled_peer &&
+           traffic->since_ns < FETCH_FACTOR * traffic->fetching_ns &&
+           one->away_ns < traffic->since_ns + CREDIT_NS;
+}
+
 void pxi_balance_add_prospect (pxi_prospects *all, const pxi_prospect *one, bool is_outermost)
 {
     const uint64_t n_begun = pxi_max (one->n_chunks - one->n_open, 1);
-    const pxi_traffic *traffic = &one->traffic;
-    all->is_fetching |= traffic->fetching_ns > 0 && traffic->pending_ns > 0;
-    all->sure_ns = most (all->sure_ns,
-                         promise_ns (one) - (traffic->fetching_ns > 0 ? 0 : traffic->pending_ns));
-    all->promise_ns = all->is_fetching ? all->sure_ns : most (all->promise_ns, promise_ns (one));
+    all->promise_ns = most (all->promise_ns, promise_ns (one));
     if (is_outermost)
         all->expected_ns =
             one->age_ns * least ((double)one->n_open / (double)n_begun, FORESIGHT_MAX);

@@ -42,17 +42,20 @@ void pxi_balance_watch (pxi_traffic *traffic, double passed_ns, bool is_stalled,
 /* A branch that is open. */
 typedef struct pxi_prospect {
     double age_ns;
-    double away_ns; /* age of its oldest chunk that a worker has; 0 = there is none */
+    double away_ns;        /* age of its oldest chunk that a worker has; 0 = there is none */
+    uint64_t peer;         /* that has this chunk */
+    uint64_t stalled_peer; /* that waits for the branch's pages; 0 = none */
     pxi_traffic traffic;
     uint64_t n_chunks, n_open; /* all, and those without a result or a local thread */
 } pxi_prospect;
+
+/* Return whether the oldest chunk of a branch waits behind the data of another branch. It then promises nothing. */
+bool pxi_balance_is_behind (const pxi_prospect *one, const pxi_prospect *other);
 
 /* The time that the open branches of a nest may still repay. All 0 = there is none. */
 typedef struct pxi_prospects {
     double promise_ns;  /* the longest time for which a worker has been computing */
     double expected_ns; /* for the rest of the outermost loop, on the local slots */
-    double sure_ns;     /* the promise without the waits that may have another cause */
-    bool is_fetching;   /* a worker waits for the program's data */
 } pxi_prospects;
 
 void pxi_balance_add_prospect (pxi_prospects *all, const pxi_prospect *one, bool is_outermost);

@@ -313,6 +313,16 @@ static pxi_master *master_of (const pxi_module *module)
     return module ? __atomic_load_n (&module->master, __ATOMIC_ACQUIRE) : NULL;
 }
 
+/* With the lock. */
+static bool is_behind_another (pxi_master *master, const pxi_round *round)
+{
+    PXI_LIST_EACH_OF (pxi_round, other, in_master, &master->rounds) {
+        if (other != round && pxi_balance_is_behind (&round->prospect, &other->prospect))
+            return true;
+    }
+    return false;
+}
+
 pxi_survey pxi_master_survey (const pxi_call *outermost, uint64_t passed_ns)
 {
     pxi_master *master = master_of (outermost->hosts.module);
@@ -325,9 +335,15 @@ pxi_survey pxi_master_survey (const pxi_call *outermost, uint64_t passed_ns)
     survey.served_ns = service.cpu_ns;
     survey.sent_bytes = service.sent_bytes;
     PXI_LIST_EACH_OF (pxi_round, round, in_master, &master->rounds) {
+        if (round->call->outermost == outermost)
+            pxi_round_update_prospect (round, passed_ns);
+    }
+    PXI_LIST_EACH_OF (pxi_round, round, in_master, &master->rounds) {
         if (round->call->outermost != outermost)
             continue;
-        const pxi_prospect prospect = pxi_round_prospect (round, passed_ns);
+        pxi_prospect prospect = round->prospect;
+        if (is_behind_another (master, round))
+            prospect.away_ns = 0;
         pxi_balance_add_prospect (&survey.prospects, &prospect, round->call == outermost);
         survey.n_rounds++;
     }

@@ -301,27 +301,30 @@ uint64_t pxi_round_away_ns (pxi_round *round, size_t *index)
     return away_ns;
 }
 
-static bool has_stalled_reader (const pxi_round *round)
+/* 0 = there is none. */
+static uint64_t stalled_reader (const pxi_round *round)
 {
-    bool has_one = false;
-    for (size_t i = 0; i < PXI_READERS_MAX; i++)
-        has_one |= round->snapshot->readers[i].is_stalled;
-    return has_one;
+    for (size_t i = 0; i < PXI_READERS_MAX; i++) {
+        if (round->snapshot->readers[i].is_stalled)
+            return round->snapshot->readers[i].peer;
+    }
+    return 0;
 }
 
-pxi_prospect pxi_round_prospect (pxi_round *round, uint64_t passed_ns)
+void pxi_round_update_prospect (pxi_round *round, uint64_t passed_ns)
 {
+    pxi_prospect *to = &round->prospect;
+    size_t oldest = SIZE_MAX;
     lock (round);
-    pxi_balance_watch (&round->traffic, (double)passed_ns, has_stalled_reader (round),
+    to->stalled_peer = stalled_reader (round);
+    pxi_balance_watch (&to->traffic, (double)passed_ns, to->stalled_peer != 0,
                        round->snapshot->sent_bytes / pxi_max (round->snapshot->n_readers, 1));
-    const pxi_prospect prospect = {.age_ns = (double)(pxi_clock_ns () - round->began_ns),
-                                   .away_ns =
-                                       (double)pxi_arbiter_away_ns (&round->arbiter, &(size_t){0}),
-                                   .traffic = round->traffic,
-                                   .n_chunks = round->chunks.n,
-                                   .n_open = pxi_arbiter_n_open (&round->arbiter)};
+    to->age_ns = (double)(pxi_clock_ns () - round->began_ns);
+    to->away_ns = (double)pxi_arbiter_away_ns (&round->arbiter, &oldest);
+    to->peer = pxi_arbiter_peer (&round->arbiter, oldest);
+    to->n_chunks = round->chunks.n;
+    to->n_open = pxi_arbiter_n_open (&round->arbiter);
     unlock (round);
-    return prospect;
 }
 
 /* Without the snapshot, workers fail with reasons of their own. */
@@ -376,7 +379,7 @@ static pxi_worker_state state_of (const pxi_round *round, uint64_t peer, const p
 bool pxi_round_recall (pxi_round *round)
 {
     if (pxi_answerer_service (round->answerer).has_started &&
-        (round->snapshot->sent_bytes || !has_stalled_reader (round)))
+        (round->snapshot->sent_bytes || !stalled_reader (round)))
         return false;
     lock (round);
     const bool has_any = pxi_arbiter_recall (&round->arbiter);

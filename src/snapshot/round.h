@@ -59,9 +59,9 @@ typedef struct pxi_round {
     pthread_cond_t resumed; /* ends PXI_ARBITER_WAIT */
     pxi_arbiter arbiter;
     pxi_yield yield;
-    bool is_yielding;    /* a thread is; only one does at a time */
-    uint64_t new_bytes;  /* that workers have fetched for the first time */
-    pxi_traffic traffic; /* if its nest is judged */
+    bool is_yielding;      /* a thread is; only one does at a time */
+    uint64_t new_bytes;    /* that workers have fetched for the first time */
+    pxi_prospect prospect; /* if its nest is judged; under the master's lock */
     pxi_round_end end;
     pxi_stop stop;
     pxi_bytes *stopped;              /* the result that contains it; NULL = none does */
@@ -81,8 +81,8 @@ bool pxi_round_has_work (pxi_round *round);
 bool pxi_round_is_over (pxi_round *round);
 /* As pxi_arbiter_away_ns (). */
 uint64_t pxi_round_away_ns (pxi_round *round, size_t *index);
-/* Return the state of the round, `passed_ns` after the last survey of its nest. */
-pxi_prospect pxi_round_prospect (pxi_round *round, uint64_t passed_ns);
+/* Call it `passed_ns` after the last survey of its nest. */
+void pxi_round_update_prospect (pxi_round *round, uint64_t passed_ns);
 /* If the round's workers are still fetching the program's runtime, let the local threads take their chunks. Return
  * whether there are any. */
 bool pxi_round_recall (pxi_round *round);

@@ -108,20 +108,20 @@ Test (balance, a_worker_is_worth_waiting_for_unless_it_mostly_fetches_data)
     cr_assert_float_eq (promise_ns (50 * MB, 1000), 8 * SECOND, 5 * TICK);
 }
 
-Test (balance, a_branch_that_waits_beside_one_that_fetches_promises_nothing)
+Test (balance, a_later_chunk_waits_behind_a_branch_that_fills_the_link_to_its_worker)
 {
-    const pxi_prospect fetches = {.away_ns = SECOND,
-                                  .traffic = {SECOND, SECOND, .pending_ns = TICK}};
-    const pxi_prospect waits = {.away_ns = SECOND, .traffic = {.pending_ns = SECOND}};
-    pxi_prospects all = {0};
-    pxi_balance_add_prospect (&all, &waits, false);
-    cr_assert_float_eq (all.promise_ns, SECOND, 1, "it may only be starting a sandbox");
-    pxi_balance_add_prospect (&all, &fetches, false);
-    cr_assert_float_eq (all.promise_ns, 0, 1);
-    pxi_balance_add_prospect (&all, &waits, false);
-    cr_assert_float_eq (all.promise_ns, 0, 1);
-    pxi_balance_add_prospect (&all, &(pxi_prospect){.away_ns = SECOND / 2}, false);
-    cr_assert_float_eq (all.promise_ns, SECOND / 2, 1, "this one computes");
+    pxi_prospect other = {.stalled_peer = 1, .traffic = {SECOND, .since_ns = SECOND}};
+    const pxi_prospect later = {.away_ns = SECOND / 2, .peer = 1};
+    cr_assert (pxi_balance_is_behind (&later, &other));
+    cr_assert_not (
+        pxi_balance_is_behind (&(pxi_prospect){.away_ns = SECOND / 2, .peer = 2}, &other));
+    cr_assert_not (
+        pxi_balance_is_behind (&(pxi_prospect){.away_ns = 2 * SECOND, .peer = 1}, &other),
+        "it was computing before");
+    other.traffic.since_ns = 10 * SECOND;
+    cr_assert_not (pxi_balance_is_behind (&later, &other), "that branch mostly computes");
+    other.traffic = (pxi_traffic){.since_ns = SECOND, .pending_ns = SECOND};
+    cr_assert_not (pxi_balance_is_behind (&later, &other), "it may only be starting a sandbox");
 }
 
 Test (balance, only_the_outermost_loop_foresees_work_and_not_without_limit)
