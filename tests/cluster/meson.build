@@ -230,7 +230,8 @@ if host_machine.cpu_family() == 'x86_64'
   cluster_loop_threads = {'protocol': 'tap', 'suite': 'cluster', 'timeout': 400, 'depends': [peerd, px_exec, px_program, peerexec_shared,
     executable('loop-threads', 'programs/loop_threads.c', dependencies: [peerexec_dep, thread_dep])]}
   test('cluster-loop-threads', pytest, args: [files('library/test_loop_threads.py'), '-k', 'not sanitizers'], kwargs: cluster_loop_threads)
-  test('cluster-loop-habits', pytest, args: [files('library/test_loop_habits.py')], kwargs: cluster_loop_threads)
+  test('cluster-loop-habits', pytest, args: [files('library/test_loop_habits.py')], protocol: 'tap', suite: 'cluster',
+    timeout: 400, depends: [peerd, px_exec, px_program, peerexec_shared, peerexec_static])
   test('cluster-loop-sanitizers', pytest, args: [files('library/test_loop_threads.py'), '-k', 'sanitizers'], kwargs: cluster_loop_threads)
   test('cluster-snapshot-hosts', pytest, args: files('library/test_snapshot_hosts.py'), protocol: 'tap', suite: 'cluster', timeout: 600,
     depends: [peerd, px_exec, px_program, iterates])

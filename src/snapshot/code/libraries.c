@@ -2,6 +2,8 @@
  * thread-local storage or keys. That state counts as one variable, which each call of the library uses. */
 #include "snapshot/code/functions.h"
 
+#include <dlfcn.h>
+
 #include "base/prng.h"
 #include "module/imports.h"
 #include "module/scratch.h"
@@ -39,12 +41,13 @@ static bool has_regions (const pxi_object *object)
     return names (object, "GOMP_parallel") || names (object, "__kmpc_fork_call");
 }
 
-/* A BLAS keeps only buffers in its threads. */
+/* A BLAS keeps only buffers in its threads, and GnuTLS, to which libpeerexec.a has pointers, only a random generator.
+ * The modules that resolve names belong to the C library. */
 static bool is_exempt (const pxi_object *object)
 {
-    static const char *const blas[] = {"libopenblas", "libmkl_",    "libblis",
-                                       "libblas.",    "liblapack.", NULL};
-    return pxi_name_is_among (file_name (object), blas) ||
+    static const char *const prefixes[] = {"libopenblas", "libmkl_",    "libblis", "libblas.",
+                                           "liblapack.",  "libgnutls.", "libnss_", NULL};
+    return pxi_name_is_among (file_name (object), prefixes) ||
            pxi_library_is_scratch (object->info.dlpi_name) ||
            pxi_library_is_support (object->info.dlpi_name);
 }
@@ -69,33 +72,39 @@ static bool is_unread_library (const pxi_object *object)
     return *object->info.dlpi_name && !object->is_private && !is_exempt (object);
 }
 
-/* A word that is not bound yet points into the caller's own file. Code at a fixed address takes the addresses of its
- * stubs, and not those in the words. */
+/* A word that is not bound yet points into the caller's own file. If code at a fixed address takes the address of a
+ * function, the name leads to its stub. */
 static void take_import (void *context, const pxi_import *import)
 {
     import_search *in = context;
     pxi_objects *objects = &in->functions->objects;
     const pxi_object *owner =
         import->is_copy ? NULL : pxi_object_at (objects, *(const uintptr_t *)import->at);
-    const bool is_taken = !import->is_table || !in->caller->info.dlpi_addr;
     if (owner == in->caller)
         owner = pxi_object_at (objects, pxi_imports_function (import->name));
-    if (owner && is_unread_library (owner))
-        objects->lacks_memory |= !PXI_ARRAY_APPEND (in->imports, in->n_imports,
-                                                    (library_import){import->at, owner, is_taken});
+    if (!owner || !is_unread_library (owner))
+        return;
+    const bool is_taken =
+        !import->is_table ||
+        (!in->caller->info.dlpi_addr &&
+         pxi_object_at (objects, (uintptr_t)dlsym (RTLD_DEFAULT, import->name)) == in->caller);
+    objects->lacks_memory |= !PXI_ARRAY_APPEND (in->imports, in->n_imports,
+                                                (library_import){import->at, owner, is_taken});
 }
 
-/* dlsym () may return a function of any library that the caller needs, or that only dlopen () can have loaded. */
+/* dlsym () may return a function of any library that the caller needs, or that only dlopen () can have loaded. With
+ * libpeerexec.a, the call and most of these needs are ours. */
 static void take_lookups (import_search *in)
 {
     pxi_objects *objects = &in->functions->objects;
+    const bool has_peerexec = pxi_object_at (objects, (uintptr_t)take_lookups) == in->caller;
     for (const pxi_object *library = objects->first; library; library = library->next) {
         if (!is_unread_library (library))
             continue;
         const pxi_object *user = objects->first;
         while (user && (user == library || !names (user, file_name (library))))
             user = user->next;
-        if (!user || names (in->caller, file_name (library)))
+        if (!user || (!has_peerexec && names (in->caller, file_name (library))))
             objects->lacks_memory |= !PXI_ARRAY_APPEND (
                 in->imports, in->n_imports, (library_import){UINTPTR_MAX, library, true});
     }

@@ -22,6 +22,7 @@ INDEPENDENT = {
     'habits.c': 'overwritten buffer_also_used_serially buffer_of_two_loops seeded_by_thread locks_own_output '
                 'generator_also_used_serially declared_workspace locks_often normalizes_under_lock'.split(),
     'habits.cpp': 'scratch_vector seeded_by_item seeded_by_thread locks_own_output'.split()}
+PRIVATE_LIBRARIES = 'libzmq libprotobuf-c gnutls nettle libzstd jansson'.split()
 LIBRARY = '-O2 -fPIC -shared'
 BUILDS = [
     ('gcc', 'habits.c', '-O2'), ('gcc', 'habits.c', '-O0'), ('gcc', 'habits.c', '-O3 -fno-pie -no-pie -fno-plt'),
@@ -40,6 +41,9 @@ def make(build, tmp_path_factory):
         if (compiler, name, flags) not in built:
             path = tmp_path_factory.mktemp('habits') / 'habits'
             libraries = f'-L{build}/src', f'-Wl,-rpath,{build}/src', '-lpeerexec'
+            if '-DSTATIC' in flags:
+                private = run('pkg-config', '--libs', *PRIVATE_LIBRARIES, check=True)
+                libraries = build / 'src/libpeerexec.a', *private.stdout.split(), '-lm'
             output = path.with_name('libhabits.so') if '-shared' in flags else path
             run(compiler, '-fopenmp', '-D_GNU_SOURCE', *flags.split(), f'-I{SOURCE}/include', PROGRAMS / name, '-o',
                 output, *libraries, check=True, cwd=path.parent, timeout_s=240)
@@ -91,13 +95,15 @@ def test_a_warning_names_the_cause(make, remote, case, cause):
     assert re.search(cause, outcomes(make(*BUILDS[0]), [case], *remote)[1])
 
 
-@pytest.mark.parametrize('flags', ['-O2', '-O2 -fno-pie -no-pie', '-O2 -fno-plt'])
+@pytest.mark.parametrize('flags', [
+    '-O2', '-O2 -fno-pie -no-pie', '-O2 -fno-plt', '-O2 -DSTATIC', '-O2 -DSTATIC -fno-pie -no-pie'])
 @pytest.mark.parametrize('variant, n_remote, cause', [
     ('', ITEMS, ''),
     ('-DIN_REGION', 0, r'may share the thread-local state of libmpfr\.so\.6 with '),
     ('-DIN_REGION -DBY_POINTER', 0, 'may share the thread-local state of libmpfr'),
     ('-DIN_REGION -DBY_DLSYM', 0, 'may share the thread-local state of libmpfr'),
     ('-DBY_DLSYM', ITEMS, ''),
+    ('-DWITH_CALLBACK', ITEMS, ''),
     ('-DIN_REGION -DAS_SCRATCH', ITEMS, ''),
     ('-DWITH_LOCALE', 0, r'the locale that uselocale \(\) sets in ')])
 def test_regions_may_make_settings_in_system_libraries(make, remote, flags, variant, n_remote, cause):

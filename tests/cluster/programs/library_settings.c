@@ -26,12 +26,18 @@ static long (*volatile get_precision) (void) = mpfr_get_default_prec;
 #define get_precision mpfr_get_default_prec
 #endif
 
+#ifdef WITH_CALLBACK
+static int (*volatile rest) (useconds_t) = usleep;
+#else
+#define rest usleep
+#endif
+
 static void read_settings (size_t i, void *unused)
 {
 #if !defined(IN_REGION) || defined(AS_SCRATCH)
     mpfr_set_default_prec (PRECISION);
 #endif
-    usleep (2000);
+    rest (2000);
     hosts[i] = getpid ();
     are_right[i] = get_precision () == PRECISION;
 #ifdef WITH_LOCALE
@@ -54,7 +60,7 @@ int main (int argc, char **argv)
 #endif
 #pragma omp parallel
     {
-        usleep (1);
+        rest (1);
 #ifdef IN_REGION
         mpfr_set_default_prec (PRECISION);
 #endif
