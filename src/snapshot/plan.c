@@ -22,18 +22,13 @@ typedef struct planning {
     bool lacks_memory;
 } planning;
 
+/* Extents beyond the room are only counted. */
 static void ignore (planning *to, uintptr_t begin, size_t size)
 {
     pxi_snapshot_plan *plan = to->plan;
-    if (plan->n_ignored == to->room) {
-        pxi_extent *more = reallocarray (plan->ignored, 2 * to->room + 64, sizeof *more);
-        to->lacks_memory |= !more;
-        if (!more)
-            return;
-        plan->ignored = more;
-        to->room = 2 * to->room + 64;
-    }
-    plan->ignored[plan->n_ignored++] = (pxi_extent){begin, begin + size};
+    if (plan->n_ignored < to->room)
+        plan->ignored[plan->n_ignored] = (pxi_extent){begin, begin + size};
+    plan->n_ignored++;
 }
 
 /* Lazy binding writes to the table of an object's procedure links. */
@@ -100,6 +95,26 @@ static void ignore_thread (planning *to)
         (pxi_extent){(uintptr_t)stack, (uintptr_t)&attributes & -(uintptr_t)PXI_PAGE};
     const size_t *table = ((const size_t *const *)pthread_self ())[1] - ENTRY_WORDS;
     ignore (to, (uintptr_t)table, (table[0] + 2) * ENTRY_WORDS * sizeof *table);
+}
+
+/* The callback must not allocate: see pxi_objects_update (). */
+static void find_ignored (planning *to)
+{
+    enum { SPARE = 256 };
+    pxi_snapshot_plan *plan = to->plan;
+    do {
+        free (plan->ignored);
+        to->room = plan->n_ignored + SPARE;
+        plan->n_ignored = 0;
+        plan->ignored = calloc (to->room, sizeof *plan->ignored);
+        to->lacks_memory |= !plan->ignored;
+        if (!plan->ignored)
+            return;
+        dl_iterate_phdr (ignore_object, to);
+        ignore_thread (to);
+        ignore (to, (uintptr_t)stdout, sizeof (FILE));
+        ignore (to, (uintptr_t)stderr, sizeof (FILE));
+    } while (plan->n_ignored > to->room);
 }
 
 static pxi_extent pages_around (uintptr_t begin, size_t size)
@@ -173,11 +188,8 @@ const char *pxi_snapshot_plan_init (pxi_snapshot_plan *plan, const pxi_loop *loo
     plan->backtrace (&frame, 1); /* loads the unwinder, which a sandbox could not do */
     /* From glibc 2.41 on, a thread's first call takes a state for the vDSO from a pool, which a sandbox must not do. */
     (void)!getrandom (&frame, 1, GRND_NONBLOCK);
-    dl_iterate_phdr (ignore_object, &to);
+    find_ignored (&to);
     plan->has_owned_memory &= has_glibc_heap;
-    ignore_thread (&to);
-    ignore (&to, (uintptr_t)stdout, sizeof (FILE));
-    ignore (&to, (uintptr_t)stderr, sizeof (FILE));
     dl_iterate_phdr (find_base, plan);
     return to.lacks_memory ? "out of memory while taking a snapshot" : NULL;
 }

@@ -2,6 +2,7 @@
 #include "module/variables/objects.h"
 
 #include <dlfcn.h>
+#include <limits.h>
 #include <string.h>
 
 #include "base/number.h"
@@ -9,20 +10,26 @@
 #include "module/libraries.h"
 #include "module/scratch.h"
 
-static pxi_object *object_new (const pxi_objects *objects, const struct dl_phdr_info *info)
+/* A loaded file, as it was while the dynamic linker's lock was held. */
+typedef struct loaded_file {
+    size_t n_skipped;
+    uintptr_t code; /* as in pxi_objects */
+    bool has_module;
+    pxi_object object; /* without its names */
+    char path[PATH_MAX];
+} loaded_file;
+
+static int copy_file (struct dl_phdr_info *info, size_t size, void *context)
 {
-    const size_t name_size = strlen (info->dlpi_name) + 1;
-    pxi_object *object = calloc (1, sizeof *object + name_size);
-    if (!object)
-        return NULL;
-    const char *name = memcpy (object + 1, info->dlpi_name, name_size),
-               *slash = strrchr (name, '/');
-    object->info = (struct dl_phdr_info){.dlpi_addr = info->dlpi_addr,
-                                         .dlpi_name = name,
-                                         .dlpi_phdr = info->dlpi_phdr,
-                                         .dlpi_phnum = info->dlpi_phnum,
-                                         .dlpi_tls_modid = info->dlpi_tls_modid};
-    object->begin = UINTPTR_MAX;
+    loaded_file *to = context;
+    if (to->n_skipped--)
+        return 0;
+    pxi_object *object = &to->object;
+    *object = (pxi_object){.info = {.dlpi_addr = info->dlpi_addr,
+                                    .dlpi_phdr = info->dlpi_phdr,
+                                    .dlpi_phnum = info->dlpi_phnum,
+                                    .dlpi_tls_modid = info->dlpi_tls_modid},
+                           .begin = UINTPTR_MAX};
     for (size_t i = 0; i < info->dlpi_phnum; i++) {
         const ElfW (Phdr) *part = &info->dlpi_phdr[i];
         if (part->p_type != PT_LOAD)
@@ -30,34 +37,51 @@ static pxi_object *object_new (const pxi_objects *objects, const struct dl_phdr_
         object->begin = pxi_min (object->begin, info->dlpi_addr + part->p_vaddr);
         object->end = pxi_max (object->end, info->dlpi_addr + part->p_vaddr + part->p_memsz);
     }
-    const bool has_module = pxi_segment_at (info, PT_LOAD, objects->code);
-    object->key = has_module ? "" : !*name ? "the application" : slash ? slash + 1 : name;
+    to->has_module = pxi_segment_at (info, PT_LOAD, to->code);
+    memcpy (to->path, info->dlpi_name, strnlen (info->dlpi_name, sizeof to->path - 1));
+    return 1;
+}
+
+static pxi_object *object_new (const loaded_file *file)
+{
+    const size_t name_size = strlen (file->path) + 1;
+    pxi_object *object = malloc (sizeof *object + name_size);
+    if (!object)
+        return NULL;
+    *object = file->object;
+    const char *name = object->info.dlpi_name = memcpy (object + 1, file->path, name_size);
+    object->key = file->has_module ? "" : !*name ? "the application" : basename (name);
     return object;
 }
 
-static int find_object (struct dl_phdr_info *info, size_t size, void *context)
+/* False: there is no file with this index. */
+static bool notice_file (pxi_objects *objects, size_t index)
 {
-    pxi_objects *objects = context;
+    loaded_file file = {.n_skipped = index, .code = objects->code};
+    if (!dl_iterate_phdr (copy_file, &file))
+        return false;
     pxi_object **link = &objects->first;
-    while (*link && ((*link)->info.dlpi_phdr != info->dlpi_phdr ||
-                     strcmp ((*link)->info.dlpi_name, info->dlpi_name) != 0))
+    while (*link && ((*link)->info.dlpi_phdr != file.object.info.dlpi_phdr ||
+                     strcmp ((*link)->info.dlpi_name, file.path) != 0))
         link = &(*link)->next;
     if (*link)
         (*link)->is_gone = false;
-    else if (!(*link = object_new (objects, info)))
+    else if (!(*link = object_new (&file)))
         objects->lacks_memory = true;
-    return 0;
+    return true;
 }
 
+/* Allocating in a callback of dl_iterate_phdr () can deadlock, since tcmalloc calls that function under its own lock.
+ * So the files are taken one by one, and again if another thread loads or unloads one meanwhile. */
 void pxi_objects_update (pxi_objects *objects)
 {
-    const uint64_t n_loads = pxi_loads_count ();
-    if (objects->first && n_loads == objects->n_loads)
-        return;
-    objects->n_loads = n_loads;
-    for (pxi_object *object = objects->first; object; object = object->next)
-        object->is_gone = true;
-    dl_iterate_phdr (find_object, objects);
+    for (uint64_t n_loads; (n_loads = pxi_loads_count ()) != objects->n_loads;) {
+        objects->n_loads = n_loads;
+        for (pxi_object *object = objects->first; object; object = object->next)
+            object->is_gone = true;
+        for (size_t index = 0; notice_file (objects, index);)
+            index++;
+    }
 }
 
 void pxi_objects_fini (pxi_objects *objects)

@@ -80,7 +80,7 @@ static void take_import (void *context, const pxi_import *import)
     pxi_objects *objects = &in->functions->objects;
     const pxi_object *owner =
         import->is_copy ? NULL : pxi_object_at (objects, *(const uintptr_t *)import->at);
-    if (owner == in->caller)
+    if (owner && owner == in->caller)
         owner = pxi_object_at (objects, pxi_imports_function (import->name));
     if (!owner || !is_unread_library (owner))
         return;

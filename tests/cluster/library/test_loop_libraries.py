@@ -211,6 +211,11 @@ def test_only_a_loaded_library_that_is_no_runtime_can_be_scratch(cached, name):
     assert run(cached, 'variable', name, '--px-cluster', 'none').returncode == 9
 
 
+def test_nothing_allocates_under_the_lock_of_the_dynamic_linker(make, cached, compare):
+    guard = make('loader_guard.c', '-shared', defines=('-fPIC', '-D_GNU_SOURCE'))
+    assert compare(cached, 'variable', 'libcaches', LD_PRELOAD=str(guard)) == ('', ITEMS)
+
+
 def test_fortran_items_use_another_allocator_and_a_scratch_library(build, scratch, caches, compare):
     if not shutil.which('gfortran'):
         pytest.skip('gfortran is not installed')
