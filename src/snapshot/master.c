@@ -323,6 +323,7 @@ static bool is_behind_another (pxi_master *master, const pxi_round *round)
     return false;
 }
 
+/* Once a worker has returned a result, its chunks may well compute with the pages that it has kept. */
 pxi_survey pxi_master_survey (const pxi_call *outermost, uint64_t passed_ns)
 {
     pxi_master *master = master_of (outermost->hosts.module);
@@ -342,7 +343,7 @@ pxi_survey pxi_master_survey (const pxi_call *outermost, uint64_t passed_ns)
         if (round->call->outermost != outermost)
             continue;
         pxi_prospect prospect = round->prospect;
-        if (is_behind_another (master, round))
+        if (!outermost->loops->is_warm && is_behind_another (master, round))
             prospect.away_ns = 0;
         pxi_balance_add_prospect (&survey.prospects, &prospect, round->call == outermost);
         survey.n_rounds++;
