@@ -19,6 +19,7 @@
 
 #include "base/compat.h"
 #include "base/file.h"
+#include "snapshot/memcheck.h"
 #include "snapshot/slot.h"
 
 static void need (bool is_done)
@@ -97,9 +98,11 @@ static void run_units (void *context)
     pxi_loop_run (of->loop, of->trial.begin, of->trial.end);
 }
 
-/* Inner loops are serial, since the child has no other thread. */
+/* Inner loops are serial, since the child has no other thread. valgrind cannot run under the filter. */
 pid_t pxi_trial_start (const pxi_loop *loop, pxi_trial trial)
 {
+    if (pxi_memcheck_is_running ())
+        return 0;
     const long child = syscall (SYS_clone, 0L, NULL, NULL, NULL, 0L);
     if (child != 0)
         return child < 0 ? 0 : (pid_t)child;

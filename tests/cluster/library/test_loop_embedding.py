@@ -146,10 +146,11 @@ def test_a_warning_names_the_profiler(compiled, elsewhere, scratch, compiler, op
     assert (done.returncode, done.stdout) == (0, ANSWER) and cause in done.stderr, done.stderr
 
 
-def test_valgrind_reports_no_error(compiled):
+@pytest.mark.parametrize('case', ['squares', 'late'])
+def test_valgrind_reports_no_error(compiled, case):
     if not shutil.which('valgrind'):
         pytest.skip('valgrind is not installed')
-    done = run('valgrind', '-q', '--error-exitcode=9', compiled(), 'squares', '--px-local', 1, '--px-not-here',
+    done = run('valgrind', '-q', '--error-exitcode=9', compiled(), case, '--px-local', 1, '--px-not-here',
                timeout_s=240)
     reports = re.sub(r'(?m)^--\d+-- .*\n', '', done.stderr)  # an old valgrind remarks on new system calls
     assert (done.returncode, done.stdout, reports) == (0, ANSWER, ALL_REMOTE)

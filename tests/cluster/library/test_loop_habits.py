@@ -146,6 +146,15 @@ def test_a_flag_ends_remote_items(make, remote, case, is_local_too):
     assert is_local_too or case == 'flag_after_work' or 'waits for a flag' in warnings, warnings
 
 
+def test_a_flag_ends_remote_items_under_valgrind(make, remote):
+    if not shutil.which('valgrind'):
+        pytest.skip('valgrind is not installed')
+    done = run('valgrind', '-q', '--error-exitcode=9', make(*BUILDS[0]), 'flag_of_thread', *remote[:2], '--px-want', 1,
+               '--px-slots', 2, timeout_s=120)
+    assert done.returncode == 0 and done.stdout.startswith('flag_of_thread: right'), done.stderr
+    assert '==' not in done.stderr, done.stderr
+
+
 def test_looking_for_a_flag_has_no_effect_on_the_program(make, remote):
     outcomes(make(*BUILDS[0]), ['trials_have_no_effect'], *remote)
 

@@ -139,12 +139,20 @@ static int large_total (void)
     return 0;
 }
 
+/* The caller waits long enough to look for a flag (src/snapshot/flags.c). */
+static void square_late (size_t i, void *squares)
+{
+    usleep (i ? 0 : 2000000);
+    square (i, squares);
+}
+
 int main (int argc, char **argv)
 {
     px_start (&argc, &argv);
     own_pid = getpid ();
     return !strcmp (argv[1], "undeclared")    ? undeclared ()
            : !strcmp (argv[1], "large_total") ? large_total ()
+           : !strcmp (argv[1], "late")        ? sum_squares (square_late)
                                               : sum_squares (square);
 }
 #endif
