@@ -185,10 +185,11 @@ def test_inner_loops_that_are_too_small_for_other_hosts_are_explained(cluster):
     assert warnings.count('its inner loops are too small') == 1, warnings
 
 
-@pytest.mark.parametrize('slots, mbits', [(1, 10), (2, 20)])
+@pytest.mark.parametrize('slots, mbits', [(1, 20), (2, 40)])
 def test_the_only_call_of_a_recursion_in_place_leaves_a_slow_worker_and_says_so(cluster, slots, mbits):
-    """The worker has a slot for every level. The first chunk alone has 9.6 MiB, so it must never get all of them.
-    Sending costs nothing while the local slots have other work, so the link must be too slow to finish by then."""
+    """The worker has a slot for every level. The first chunk alone has 19 MiB, so it must never get all of them.
+    The link is too slow to send them while the local slots have other work, but starts a sandbox quickly. On a slower
+    one, local slots take the chunks back before the worker costs anything, and no warning is due."""
     expected, warnings = run_case(cluster, 'in_place', '--px-slots', 8)
     assert not warnings
     worker = cluster.add(slots=16)
@@ -197,7 +198,7 @@ def test_the_only_call_of_a_recursion_in_place_leaves_a_slow_worker_and_says_so(
     found, warnings = run_case(cluster, 'in_place', 'waits', '--px-slots', slots)
     assert found == expected
     assert re.findall("the loop '(.*?)' and its inner loops stay on this host", warnings) == ['rewrite'], warnings
-    assert 0 < worker.received_bytes() < 8 * MIB
+    assert 0 < worker.received_bytes() < 16 * MIB
 
 
 def test_a_fortran_nest_is_a_tree(cluster, placed, build, scratch):

@@ -11,7 +11,7 @@
 
 #include <peerexec/peerexec.h>
 
-enum { ITEMS = 8, ITEM_US = 30000, REQUESTS = 20, CHAIN_DEPTH = 12, WORDS = 1 << 21 };
+enum { ITEMS = 8, ITEM_US = 30000, REQUESTS = 20, CHAIN_DEPTH = 12, WORDS = 1 << 22 };
 
 static void need (int is_true)
 {
@@ -189,7 +189,7 @@ static void rewrite (span whole)
     for (size_t i = 0; i < whole.n; i++)
         whole.words[i] =
             (whole.words[i] ^ whole.words[i] >> 29) * UINT64_C (0x9e3779b97f4a7c15) + i;
-    usleep ((useconds_t)(whole.n / 2));
+    usleep ((useconds_t)(whole.n / 4));
     need (whole.n < WORDS / 32 ||
           !px_loop_for ("rewrite", 0, 2, rewrite_part, &whole,
                         (px_memory[]){PX_WRITES_ANYWHERE (whole.words, whole.n), {0}}));
