@@ -18,6 +18,7 @@
 #include "base/descriptor.h"
 #include "base/error.h"
 #include "base/file.h"
+#include "base/names.h"
 #include "base/wait.h"
 #include "core/limits.h"
 
@@ -33,11 +34,6 @@ typedef struct search {
     uint32_t n_preloads;
     pxi_libraries private, system; /* all libraries that were visited */
 } search;
-
-static bool begins (const char *text, const char *prefix)
-{
-    return strncmp (text, prefix, strlen (prefix)) == 0;
-}
 
 static const char *file_name (const char *path)
 {
@@ -59,7 +55,7 @@ static bool next_word (const char **at, const char *separators, char word[PATH_M
 static const char *linker_variable (const char *name)
 {
     for (char **word = environ; word && *word; word++) {
-        if (begins (*word, name))
+        if (pxi_name_begins (*word, name))
             return *word + strlen (name);
     }
     return "";
@@ -95,7 +91,7 @@ static bool find_listed (const char *listing, const char *name, char path[PATH_M
     char line[PATH_MAX];
     while (next_word (&listing, "\t\n", line)) {
         char *address = strrchr (line, '('), *arrow = strstr (line, " => ");
-        if (!address || address == line || !begins (address, "(0x"))
+        if (!address || address == line || !pxi_name_begins (address, "(0x"))
             continue;
         address[-1] = '\0';
         if (arrow)
@@ -131,7 +127,7 @@ static bool is_tied_to_host (const char *name)
         "libdl.so",  "librt.so",   "libutil.so", "libresolv.so", "libpthread.so",
         "libanl.so", "libcuda.so", "libnvidia-"};
     for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++) {
-        if (begins (name, prefixes[i]))
+        if (pxi_name_begins (name, prefixes[i]))
             return true;
     }
     return false;
@@ -169,7 +165,8 @@ static bool is_system (const search *in, const char *path)
         strcmp (directory, of_libc) == 0)
         return true;
     for (size_t i = 0; i < sizeof roots / sizeof *roots; i++) {
-        const char *rest = begins (directory, roots[i]) ? directory + strlen (roots[i]) : "-";
+        const char *rest =
+            pxi_name_begins (directory, roots[i]) ? directory + strlen (roots[i]) : "-";
         if (!*rest || *rest == '/')
             return !*rest || !is_in_library_path (directory);
     }
@@ -222,7 +219,7 @@ static px_err add_needed (search *in, const char *file)
             continue;
         const char *needed = pxi_elf_table_text (&table, entries[i].d_un.d_val);
         const char *name = file_name (needed);
-        if (*name && !begins (name, "libpeerexec.so") && !contains (&in->private, name) &&
+        if (*name && !pxi_name_begins (name, "libpeerexec.so") && !contains (&in->private, name) &&
             !contains (&in->system, name) && resolve (in, needed, path))
             err = append (is_system (in, path) ? &in->system : &in->private, name, path);
     }
@@ -260,7 +257,7 @@ static px_err check_imports (const search *in, const char *file, void *preload, 
     const ElfW (Sym) *symbols = table.entries;
     for (size_t i = 0; err == PX_OK && !*is_used && i < table.size / sizeof *symbols; i++) {
         const char *name = pxi_elf_table_text (&table, symbols[i].st_name);
-        *is_used = symbols[i].st_shndx == SHN_UNDEF && *name && !begins (name, "px_") &&
+        *is_used = symbols[i].st_shndx == SHN_UNDEF && *name && !pxi_name_begins (name, "px_") &&
                    defines (preload, name) && !dlsym (in->libc, name);
     }
     pxi_elf_table_fini (&table);

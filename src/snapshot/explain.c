@@ -13,6 +13,7 @@
 #include "base/compat.h"
 #include "base/descriptor.h"
 #include "base/log.h"
+#include "base/names.h"
 #include "base/number.h"
 #include "base/print.h"
 #include "module/elf_file.h"
@@ -24,11 +25,6 @@
 
 enum { NAME_SIZE = 100, CRASH_FRAMES = 8, SEARCHED_WORDS_MAX = 1 << 22 };
 
-static bool has_prefix (const char *text, const char *prefix)
-{
-    return !strncmp (text, prefix, strlen (prefix));
-}
-
 /* Write the name of a function or variable without its types, and without the prefixes of glibc's aliases. */
 static bool name_of (uint64_t address, char name[NAME_SIZE])
 {
@@ -36,8 +32,9 @@ static bool name_of (uint64_t address, char name[NAME_SIZE])
     size_t size = 0, depth = 0;
     if (!pxi_symbol_at ((const void *)address, full, sizeof full, NULL))
         return false;
-    const char *at = full + strspn (full, full[1] == '_' || has_prefix (full, "_IO_") ? "_" : "");
-    at += at == full ? 0 : has_prefix (at, "libc_") ? 5 : has_prefix (at, "IO_") ? 3 : 0;
+    const char *at =
+        full + strspn (full, full[1] == '_' || pxi_name_begins (full, "_IO_") ? "_" : "");
+    at += at == full ? 0 : pxi_name_begins (at, "libc_") ? 5 : pxi_name_begins (at, "IO_") ? 3 : 0;
     for (; *at; at++) {
         depth += *at == '(' || *at == '<';
         if (!depth && *at == ' ' && at[1] != 'c' && strchr (at, '<') && strchr (at, '('))
@@ -56,7 +53,7 @@ static const char *file_of (uint64_t address, uint64_t *in_file)
     const char *path;
     if (!pxi_symbol_file_of ((const void *)address, &path, in_file))
         return NULL;
-    if (has_prefix (path, "/proc/"))
+    if (pxi_name_begins (path, "/proc/"))
         return program_invocation_short_name;
     return strrchr (path, '/') ? strrchr (path, '/') + 1 : path;
 }
@@ -69,9 +66,9 @@ static void print_frame (pxi_printer *to, uint64_t address)
     const char *file = file_of (address, &in_file);
     const bool has_name = name_of (address, name);
     pxi_print (to, "%s",
-               !has_name                                               ? "a function"
-               : has_prefix (name, "px::") || strstr (name, "{lambda") ? "the loop's body"
-                                                                       : name);
+               !has_name                                                    ? "a function"
+               : pxi_name_begins (name, "px::") || strstr (name, "{lambda") ? "the loop's body"
+                                                                            : name);
     if (file)
         pxi_print (to, " at %s+0x%" PRIx64, file, in_file);
 }
@@ -86,7 +83,7 @@ static size_t own_frame (const pxi_item_trace *trace, const px_loop *loop)
     for (; at < trace->n_frames; at++) {
         const char *file = file_of (trace->frames[at], &unused);
         if (file && !strcmp (file, own ? own : program_invocation_short_name) &&
-            !(name_of (trace->frames[at], name) && has_prefix (name, "std::")))
+            !(name_of (trace->frames[at], name) && pxi_name_begins (name, "std::")))
             break;
     }
     return at;
@@ -131,7 +128,7 @@ static uint64_t holder_of (uint64_t address, pxi_extent *block)
     enum { NEAR = 1 << 16 };
     uint64_t unused;
     const char *allocator = file_of ((uintptr_t)dlsym (RTLD_DEFAULT, "malloc"), &unused);
-    if (!allocator || !has_prefix (allocator, "libc.so"))
+    if (!allocator || !pxi_name_begins (allocator, "libc.so"))
         return 0;
     search found = {.target = address};
     uint64_t size = 0;
@@ -168,8 +165,9 @@ static bool is_coverage (uint64_t address)
     if (!pxi_symbol_file_of ((const void *)address, &path, &in_file))
         return false;
     if (pxi_symbol_find (path, in_file, &symbol))
-        return has_prefix (symbol.name, "__gcov") || has_prefix (symbol.name, "__llvm_gcov") ||
-               has_prefix (symbol.name, "__profc_");
+        return pxi_name_begins (symbol.name, "__gcov") ||
+               pxi_name_begins (symbol.name, "__llvm_gcov") ||
+               pxi_name_begins (symbol.name, "__profc_");
     if (!pxi_elf_open (path, &file))
         return false;
     const bool has_runtime = pxi_elf_has_function (&file, "__llvm_profile_write_file");
@@ -254,7 +252,7 @@ static void print_other_changes (pxi_printer *to, const pxi_chunk_result *result
         known[n++] = extent_of (address);
         pxi_printer one = {name, sizeof name, 0};
         print_memory (&one, address, &(px_loop){0});
-        if (has_prefix (name, "memory at"))
+        if (pxi_name_begins (name, "memory at"))
             pxi_format (name, sizeof name, "memory without a name");
         if (strstr (seen, name))
             continue;
@@ -266,7 +264,7 @@ static void print_other_changes (pxi_printer *to, const pxi_chunk_result *result
             return;
         }
         pxi_print (to, "%s%s", separator,
-                   name + (has_prefix (name, "the variable ") ? strlen ("the variable ") : 0));
+                   name + (pxi_name_begins (name, "the variable ") ? strlen ("the variable ") : 0));
         separator = ", ";
     }
 }
@@ -280,7 +278,7 @@ static bool is_within (const pxi_item_trace *trace, size_t n, const char *const 
     for (size_t i = 0; i < n; i++) {
         const bool has_name = name_of (trace->frames[i], name);
         for (const char *const *at = prefixes; has_name && *at; at++) {
-            if (has_prefix (name, *at))
+            if (pxi_name_begins (name, *at))
                 return true;
         }
     }
@@ -586,7 +584,7 @@ void pxi_stop_explain (const pxi_stop *stop, const pxi_chunk_result *result, con
         pxi_print (&to, "calls %s of %s, which ", has_call ? called : "a function", library);
     else if (stop->kind == PXI_STOP_ALLOCATION && name_of (stop->address, called))
         pxi_print (&to, "calls %s, which ", called);
-    else if (has_call && (stop->kind != PXI_STOP_FREE || has_prefix (called, "std::")))
+    else if (has_call && (stop->kind != PXI_STOP_FREE || pxi_name_begins (called, "std::")))
         pxi_print (&to, "calls %s, which ", called);
     const char *advice = print_deed (&to, stop, loop);
     if (own < trace.n_frames) {

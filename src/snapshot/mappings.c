@@ -10,23 +10,19 @@
 #include <unistd.h>
 
 #include "base/descriptor.h"
+#include "base/names.h"
 
 enum { LINE_SIZE = 2 * PXI_PAGE };
-
-static bool has_prefix (const char *text, const char *prefix)
-{
-    return !strncmp (text, prefix, strlen (prefix));
-}
 
 /* Programs share memory through files in memory, but some systems also keep /tmp there. */
 static bool is_stored_file (const char *path, int fd)
 {
     struct statfs system;
-    if (fstatfs (fd, &system) != 0 || has_prefix (path, "/dev/") || has_prefix (path, "/sys/") ||
-        has_prefix (path, "/proc/"))
+    if (fstatfs (fd, &system) != 0 || pxi_name_begins (path, "/dev/") ||
+        pxi_name_begins (path, "/sys/") || pxi_name_begins (path, "/proc/"))
         return false;
     const uint32_t type = (uint32_t)system.f_type;
-    return type == TMPFS_MAGIC ? has_prefix (path, "/tmp/")
+    return type == TMPFS_MAGIC ? pxi_name_begins (path, "/tmp/")
                                : type != HUGETLBFS_MAGIC && type != RAMFS_MAGIC;
 }
 
@@ -89,7 +85,7 @@ static void end_mapping (pxi_mappings *self, pxi_region *mapping)
 static void read_line (pxi_mappings *self, char *line, pxi_extent traps)
 {
     pxi_region *mapping = &self->regions[self->n_regions];
-    if (has_prefix (line, "VmFlags:")) {
+    if (pxi_name_begins (line, "VmFlags:")) {
         if (strstr (line, " dd") || strstr (line, " wf") || strstr (line, " io"))
             mapping->flags = mapping->begin >= traps.begin && mapping->begin < traps.end
                                  ? PXI_REGION_WITHHELD
@@ -98,10 +94,10 @@ static void read_line (pxi_mappings *self, char *line, pxi_extent traps)
             mapping->flags =
                 0; /* the child's own memory, which may lie where MADV_DONTFORK has left a hole */
         end_mapping (self, mapping);
-    } else if (has_prefix (line, "ProtectionKey:")) {
+    } else if (pxi_name_begins (line, "ProtectionKey:")) {
         if (strtoul (line + strlen ("ProtectionKey:"), NULL, 10))
             mapping->flags = PXI_REGION_EXCLUDED;
-    } else if (has_prefix (line, "Anonymous:") || has_prefix (line, "Swap:")) {
+    } else if (pxi_name_begins (line, "Anonymous:") || pxi_name_begins (line, "Swap:")) {
         if (strtoul (strchr (line, ':') + 1, NULL, 10)) /* pages that the program has written */
             self->path[0] = '\0';
     } else if (!(*line >= 'A' && *line <= 'Z')) {

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/names.h"
 #include "module/elf_file.h"
 #include "module/variables/code.h"
 
@@ -90,11 +91,6 @@ bool pxi_object_is_initial (const pxi_object *object, uintptr_t at, size_t size)
 /* Return the index of the first unit that ends after the address; n_units = there is none. */
 size_t pxi_unit_index (const pxi_object *object, uintptr_t address);
 pxi_code pxi_unit_code (const pxi_object *object, uintptr_t at, size_t size);
-
-static inline bool pxi_name_begins (const char *name, const char *prefix)
-{
-    return !strncmp (name, prefix, strlen (prefix));
-}
 
 /* Make room for one more than `n` items in an array that only this function allocates. False = out of memory. */
 static inline bool pxi_array_grow (void *items_p, size_t n, size_t item_size)
