@@ -184,6 +184,13 @@ def installed(program):
     return program not in MISSING
 
 
+def static_libraries(build):
+    """Return the linker's arguments for libpeerexec.a."""
+    names = run('pkg-config', '--print-requires-private', build / 'meson-private/peerexec.pc', check=True).stdout
+    private = run('pkg-config', '--libs', *names.splitlines(), check=True).stdout
+    return [build / 'src/libpeerexec.a', *private.split(), '-ldl', '-lm']
+
+
 def skip(why):
     print(f'1..0 # SKIP {why}')
     sys.exit(0)

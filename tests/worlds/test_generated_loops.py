@@ -10,7 +10,7 @@ import shutil
 
 import pytest
 
-from harness import run, workers
+from harness import run, static_libraries, workers
 
 SOURCE = pathlib.Path(__file__).with_name('loops.c')
 PIE, FIXED = '-fPIE -pie', '-fno-pie -no-pie'
@@ -31,10 +31,8 @@ def compiled(build, tmp_path_factory):
         if not shutil.which(compiler):
             pytest.skip(f'{compiler} is not installed')
         path = tmp_path_factory.mktemp('loops') / 'loops'
-        private = run('pkg-config', '--libs', 'libzmq', 'libprotobuf-c', 'gnutls', 'nettle', 'libzstd', 'jansson',
-                      check=True)
         libraries = [f'-L{build}/src', f'-Wl,-rpath,{build}/src', '-lpeerexec'] if library == 'shared' else \
-            [build / 'src/libpeerexec.a', *private.stdout.split(), '-ldl', '-lm']
+            static_libraries(build)
         done = run(compiler, '-D_GNU_SOURCE', optimization, *position.split(), binding,
                    f'-I{SOURCE.parents[2]}/include', SOURCE, '-o', path, *libraries, '-pthread', timeout_s=240)
         assert done.returncode == 0, done.stderr

@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 
-from harness import ENVIRONMENT, run, workers
+from harness import ENVIRONMENT, run, static_libraries, workers
 
 SOURCE = pathlib.Path(__file__).resolve().parents[3]
 PROGRAMS = SOURCE / 'tests/cluster/programs'
@@ -22,7 +22,6 @@ INDEPENDENT = {
     'habits.c': 'overwritten buffer_also_used_serially buffer_of_two_loops seeded_by_thread locks_own_output '
                 'generator_also_used_serially declared_workspace locks_often normalizes_under_lock'.split(),
     'habits.cpp': 'scratch_vector seeded_by_item seeded_by_thread locks_own_output'.split()}
-PRIVATE_LIBRARIES = 'libzmq libprotobuf-c gnutls nettle libzstd jansson'.split()
 LIBRARY = '-O2 -fPIC -shared'
 BUILDS = [
     ('gcc', 'habits.c', '-O2'), ('gcc', 'habits.c', '-O0'), ('gcc', 'habits.c', '-O3 -fno-pie -no-pie -fno-plt'),
@@ -42,8 +41,7 @@ def make(build, tmp_path_factory):
             path = tmp_path_factory.mktemp('habits') / 'habits'
             libraries = f'-L{build}/src', f'-Wl,-rpath,{build}/src', '-lpeerexec'
             if '-DSTATIC' in flags:
-                private = run('pkg-config', '--libs', *PRIVATE_LIBRARIES, check=True)
-                libraries = build / 'src/libpeerexec.a', *private.stdout.split(), '-lm'
+                libraries = static_libraries(build)
             output = path.with_name('libhabits.so') if '-shared' in flags else path
             run(compiler, '-fopenmp', '-D_GNU_SOURCE', *flags.split(), f'-I{SOURCE}/include', PROGRAMS / name, '-o',
                 output, *libraries, check=True, cwd=path.parent, timeout_s=240)
