@@ -1,27 +1,30 @@
-# Commands with many inputs: protocol < input < files < cc < worker, client. They are no part of the library.
+# The command runner, which is no part of the library. src/README.md has the order of its parts.
 commands_inc = [src_inc, inc]
 sodium_dep = dependency('libsodium', version: '>=1.0.18')
 # Only its headers: px_command.so loads libfuse3 itself, so that it also runs on hosts without it.
 # 3.3.0 accepts a file system that is already mounted (/dev/fd/N).
 fuse_dep = dependency('fuse3', version: '>=3.3.0', include_type: 'system').partial_dependency(compile_args: true)
-commands_shared = static_library('pxcommandsshared', 'protocol/control.c', 'protocol/outputs.c', 'protocol/paths.c',
-  'protocol/causes.c', 'protocol/describe.c', 'protocol/detached.c', 'protocol/locks.c', 'protocol/pacing.c',
-  'protocol/permissions.c',
-  'protocol/place.c', 'protocol/plus.c', 'protocol/programs.c', 'protocol/records.c', 'protocol/rerun.c',
-  'protocol/fallback.c', 'protocol/fingerprint.c', 'protocol/system.c', 'protocol/shell.c', 'protocol/table.c',
-  'protocol/template.c', 'protocol/variables.c', '../cli/units.c', '../cli/scratch.c', wire_text_src, module_executable_src,
+# Both the submitter and px_command.so have these.
+commands_shared_src = files('support/table.c', 'support/text.c',
+  'template/plus.c', 'template/shell.c', 'template/template.c',
+  'protocol/detached.c', 'protocol/label.c', 'protocol/outputs.c', 'protocol/place.c', 'protocol/records.c',
+  'host/fingerprint.c', 'host/locks.c', 'host/paths.c', 'host/programs.c', 'host/system.c', 'host/variables.c',
+  'policy/causes.c', 'policy/control.c', 'policy/describe.c', 'policy/fallback.c', 'policy/pacing.c',
+  'policy/permissions.c', 'policy/rerun.c')
+commands_shared = static_library('pxcommandsshared', commands_shared_src,
+  '../cli/units.c', '../cli/scratch.c', wire_text_src, module_executable_src,
   include_directories: commands_inc, dependencies: sodium_dep, pic: true, gnu_symbol_visibility: 'hidden')
 
 default_exports = custom_target('default-exports', input: 'files/default-exports', output: 'default_exports.c',
   command: [find_program('python3'), files('../../packaging/embed.py'), 'lists_default', '@INPUT@', '@OUTPUT@'])
 # Without peers, so that unit tests can use it.
-commands = static_library('pxcommands', 'protocol/channel.c', 'protocol/reasons.c', 'protocol/waste.c',
+commands = static_library('pxcommands', 'protocol/channel.c', 'policy/reasons.c', 'policy/waste.c',
   'input/blocks.c', 'input/columns.c', 'input/dialect.c', 'input/references.c', 'input/sources.c', 'input/words.c',
   'files/commit.c', 'files/cursor.c', 'files/explain.c', 'files/exports.c',
   'files/facts.c', 'files/grants.c', 'files/mentions.c', 'files/origin.c',
   'files/prefixes.c', 'files/recall.c', 'files/serve.c', 'files/stamps.c', 'files/publications.c', 'files/streams.c', 'files/marks.c', 'files/staging.c',
   'files/unnamed.c', 'files/lending.c', 'files/packs.c', 'files/accesses.c', 'files/temporaries.c',
-  'files/changes.c', 'files/tenants.c', 'files/tenants/locks.c', 'files/tenants/reservations.c', 'files/tenants/versions.c',
+  'files/changes.c', 'files/leases.c', 'files/leases/locks.c', 'files/leases/reservations.c', 'files/leases/versions.c',
   'files/credentials.c', 'files/listed.c', 'files/lookups.c', 'files/lists.c', default_exports,
   'files/attributes.c', 'files/clocks.c', 'files/commit/early.c', 'files/commit/sync.c', 'files/commit/times.c',
   'files/commit/area.c', 'files/commit/model.c', 'files/commit/order.c', 'files/commit/patch.c', 'files/commit/publish.c',
@@ -32,9 +35,9 @@ commands = static_library('pxcommands', 'protocol/channel.c', 'protocol/reasons.
   'client/joblog.c', 'client/model.c', include_directories: commands_inc)
 commands_dep = declare_dependency(link_with: [commands, commands_shared, store_lib, base_lib], dependencies: nettle_dep,
   include_directories: src_inc)
-commands_desk_src = files('files/desk.c', 'files/desk/answer.c', 'files/desk/decide.c', 'files/desk/live.c',
-  'files/desk/results.c', 'files/inbox.c')
-commands_run_src = commands_desk_src + files('files/snapshot.c', 'files/version1.c', 'client/copies.c',
+commands_coordinator_src = files('files/coordinator.c', 'files/coordinator/answer.c', 'files/coordinator/decide.c', 'files/coordinator/live.c',
+  'files/coordinator/results.c', 'files/inbox.c')
+commands_run_src = commands_coordinator_src + files('files/snapshot.c', 'files/version1.c', 'client/copies.c',
   'client/backups.c', 'client/detach.c', 'client/ends.c', 'client/fleet.c', 'client/helpers.c',
   'client/driver.c', 'client/fetches.c', 'client/replay.c', 'client/send.c', 'client/state.c',
   'client/identity.c', 'client/learning.c', 'client/losses.c', 'client/numbers.c', 'client/wakeup.c',
@@ -42,7 +45,7 @@ commands_run_src = commands_desk_src + files('files/snapshot.c', 'files/version1
   'client/advice.c', 'client/idle.c', 'client/misplaced.c',
   'client/saved.c', 'client/settings.c', 'client/sharing.c', 'client/stopping.c')
 commands_dispatch_src = files('cc/answers.c', 'cc/away.c', 'cc/dispatcher.c', 'cc/hosts.c', 'cc/policies.c',
-  'cc/request.c', 'cc/streamed.c', 'cc/toolchain.c') + commands_desk_src
+  'cc/request.c', 'cc/streamed.c', 'cc/toolchain.c') + commands_coordinator_src
 
 px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/drain.c', 'worker/gate.c', 'worker/sampling.c',
   'worker/copy/copy.c', 'worker/copy/fetch.c', 'worker/copy/host.c', 'worker/copy/links.c', 'worker/copy/observer.c',
@@ -61,15 +64,8 @@ px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/drain.c', '
   'worker/copy/listings.c', 'worker/patterns.c', 'worker/transaction.c')
 commands_migration_src = files('migration/archives.c', 'migration/migrate.c', 'migration/plans.c')
 
-# A host runs its own px_command.so in place of the submitter's if both were built from the same sources.
-command_interface = custom_target('command-interface', output: 'command_interface.c',
-  input: [px_command_src, files('worker/attempt.h', 'worker/copy/copy.h', 'worker/copy/request.h', 'worker/copy/restarts.h', 'worker/copy/state.h', 'worker/work.h', 'protocol/control.c', 'protocol/control.h',
-    'worker/transaction.h', 'protocol/describe.c', 'protocol/detached.c', 'protocol/detached.h', 'protocol/driven.h',
-    'protocol/estimate.h', 'protocol/outage.h',
-    'protocol/pacing.c', 'protocol/pacing.h', 'protocol/rerun.c', 'protocol/rerun.h', 'protocol/modes.h',
-    'protocol/system.c', 'protocol/system.h', 'protocol/fingerprint.c', 'protocol/fingerprint.h',
-    'protocol/outputs.c', 'protocol/outputs.h', 'protocol/place.c', 'protocol/place.h',
-    'protocol/plus.c', 'protocol/programs.c', 'protocol/protocol.h', 'protocol/questions.h', 'protocol/records.c',
-    'protocol/locks.c', 'protocol/permissions.c', 'protocol/permissions.h',
-    'protocol/records.h', 'protocol/shell.c', 'protocol/survey.h', 'protocol/template.c', 'protocol/template.h', 'protocol/variables.c')],
-  command: [find_program('python3'), files('../../packaging/interface.py'), '@OUTPUT@', '@INPUT@'])
+# A host runs its own px_command.so in place of the submitter's if both were built from the same sources and headers.
+command_interface = custom_target('command-interface', output: 'command_interface.c', depfile: 'command_interface.d',
+  input: px_command_src + commands_shared_src,
+  command: [find_program('python3'), files('../../packaging/interface.py'), '@OUTPUT@', '@DEPFILE@',
+    meson.project_source_root() / 'src', '@INPUT@'])

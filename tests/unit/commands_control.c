@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/prng.h"
-#include "commands/protocol/control.h"
+#include "commands/policy/control.h"
 #include "leak.h"
 
 enum {

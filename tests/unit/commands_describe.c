@@ -1,8 +1,8 @@
 /* Default names of jobs. */
 #include <criterion/criterion.h>
 
-#include "commands/protocol/describe.h"
-#include "commands/protocol/shell.h"
+#include "commands/policy/describe.h"
+#include "commands/support/text.h"
 
 Test (describe, a_name_has_no_arguments_or_values)
 {

@@ -75,7 +75,8 @@ static void decide (fleet_end *ended)
 {
     const commit_answer answer = world.answers[ended->result->start_ns];
     ended->is_decided = true;
-    ended->verdict = (desk_verdict){.answer = answer, .is_temporary = ended->result->slot == 2};
+    ended->verdict =
+        (coordinator_verdict){.answer = answer, .is_temporary = ended->result->slot == 2};
 }
 
 void fleet_validate (fleet *of, fleet_end *ended)

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "commands/protocol/fallback.h"
+#include "commands/policy/fallback.h"
 
 #define MS UINT64_C (1000000)
 #define SECOND (1000 * MS)

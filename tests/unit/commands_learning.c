@@ -1,4 +1,4 @@
-/* Estimates of commands (client/model.h) and the pacing of their starts (protocol/pacing.h), alone, and together on
+/* Estimates of commands (client/model.h) and the pacing of their starts (policy/pacing.h), alone, and together on
  * seeded model hosts in virtual time. */
 #include <criterion/criterion.h>
 #include <math.h>
@@ -7,7 +7,7 @@
 #include "base/number.h"
 #include "base/prng.h"
 #include "commands/client/model.h"
-#include "commands/protocol/pacing.h"
+#include "commands/policy/pacing.h"
 #include "commands/protocol/protocol.h"
 
 #define MS UINT64_C (1000000)

@@ -1,10 +1,10 @@
-/* The manual's table of file modes is what protocol/modes.h decides. */
+/* The manual's table of file modes is what policy/modes.h decides. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/print.h"
-#include "commands/protocol/modes.h"
+#include "commands/policy/modes.h"
 
 static const char *name_mode (file_mode mode)
 {

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "commands/files/packs.h"
-#include "commands/protocol/system.h"
+#include "commands/host/system.h"
 #include "commands_tree.h"
 #include "core/limits.h"
 

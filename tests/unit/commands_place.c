@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "commands/files/origin.h"
-#include "commands/protocol/programs.h"
-#include "commands/protocol/shell.h"
+#include "commands/host/programs.h"
+#include "commands/support/text.h"
 #include "emulated.h"
 #include "leak.h"
 

@@ -1,7 +1,7 @@
 /* The policy for rerunning a command and blaming its host. */
 #include <criterion/criterion.h>
 
-#include "commands/protocol/rerun.h"
+#include "commands/policy/rerun.h"
 #include "leak.h"
 
 enum { TRIAL = 99 /* RERUN_HERE as a trial */ };

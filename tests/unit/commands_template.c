@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "commands/input/words.h"
-#include "commands/protocol/template.h"
+#include "commands/template/template.h"
 #include "leak.h"
 
 enum { WORDS_MAX = 12, TEXT_MAX = 4096 };

@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "base/print.h"
-#include "commands/protocol/table.h"
-#include "commands/protocol/variables.h"
+#include "commands/support/table.h"
+#include "commands/host/variables.h"
 #include "leak.h"
 
 enum { NOBODY = 65534, LIST_MAX = 16 };

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "commands/protocol/waste.h"
+#include "commands/policy/waste.h"
 
 #define MS UINT64_C (1000000)
 #define SECOND (1000 * MS)

@@ -1,7 +1,7 @@
 /* The number of commands in flight. */
 #include <criterion/criterion.h>
 
-#include "commands/protocol/control.h"
+#include "commands/policy/control.h"
 
 #define MS UINT64_C (1000000)
 

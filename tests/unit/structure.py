@@ -18,7 +18,7 @@ MAY_INCLUDE['sim'] = {'base', 'core', 'sim'}
 MAY_INCLUDE['tune'] = {'base', 'tune'}
 MAY_INCLUDE['api'].add('tune')  # the library links only tune/confirm.c
 # Layers of the programs, above the library. Each part of commands/ includes itself and the parts before it.
-COMMAND_PARTS = ['protocol', 'input', 'files', 'cc']
+COMMAND_PARTS = ['support', 'template', 'protocol', 'host', 'policy', 'input', 'files', 'cc']
 PROGRAMS_MAY_INCLUDE = {'cli': [*LAYERS, 'cli']}
 for part in [*COMMAND_PARTS, 'worker', 'migration', 'client']:
     lower = COMMAND_PARTS[:COMMAND_PARTS.index(part)] if part in COMMAND_PARTS else COMMAND_PARTS

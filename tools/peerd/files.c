@@ -13,7 +13,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "commands/protocol/shell.h"
+#include "commands/template/shell.h"
 #include "cli/cluster.h"
 #include "core/limits.h"
 #include "store/cluster.h"

@@ -10,7 +10,7 @@
 #include "base/print.h"
 #include "base/wait.h"
 #include "cli/scratch.h"
-#include "commands/protocol/causes.h"
+#include "commands/policy/causes.h"
 #include "commands/protocol/survey.h"
 #include "core/limits.h"
 #include "core/need.h"

@@ -12,7 +12,7 @@
 
 #include "base/print.h"
 #include "cli/output.h"
-#include "commands/protocol/causes.h"
+#include "commands/policy/causes.h"
 #include "common/plot.h"
 #include "peer-bench/amounts.h"
 

@@ -5,7 +5,7 @@
 
 #include "base/print.h"
 #include "commands/cc/state.h"
-#include "commands/protocol/describe.h"
+#include "commands/policy/describe.h"
 #include "wire/text.h"
 
 #define CLOSE_NS (10 * PXI_SECOND) /* for the job of the build to end */

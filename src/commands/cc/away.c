@@ -4,7 +4,7 @@
 
 #include "base/print.h"
 #include "commands/cc/state.h"
-#include "commands/protocol/causes.h"
+#include "commands/policy/causes.h"
 #include "commands/protocol/outputs.h"
 
 enum { STARTS_MAX = 3 /* of one call on other hosts */ };
@@ -41,7 +41,7 @@ void away_send (dispatcher *by, client *call)
     options.need = by->hosts->need;
     options.why = why;
     options.part_of = by->build;
-    options.question_context = by->maker.desk;
+    options.question_context = by->maker.coordinator;
     options.output = call->kind ? streamed_take : NULL;
     options.output_context = &call->early;
     streamed_clear (&call->early);
@@ -90,7 +90,7 @@ static command_result *result_of (dispatcher *by, const px_outcome *outcome)
     return outcome->code == PX_OK && at && outputs_next (at, at + outcome->bytes_size, &head) &&
                    (!head.err || (head.flags & RESULT_HOST_PAUSES)) &&
                    !(head.flags & RESULT_IS_RECEIPT)
-               ? desk_receive (by->maker.desk, &head, at + sizeof head)
+               ? coordinator_receive (by->maker.coordinator, &head, at + sizeof head)
                : NULL;
 }
 
@@ -136,10 +136,10 @@ static rerun_place judge (dispatcher *by, client *call, const command_result *re
 /* Return true if the files of a result are on this host now. The log of an abort changes nothing. */
 static bool commit (dispatcher *by, client *call, const command_result *result)
 {
-    desk_verdict verdict;
+    coordinator_verdict verdict;
     const char *log = (const char *)(result + 1) + result->output_size + result->error_size;
-    desk_commit (by->maker.desk, call->sent.serial, log, result->files_size,
-                 result->flags & RESULT_LARGE_FILES, &verdict);
+    coordinator_commit (by->maker.coordinator, call->sent.serial, log, result->files_size,
+                        result->flags & RESULT_LARGE_FILES, &verdict);
     if (verdict.answer == COMMIT_DONE)
         return true;
     char why[2 * REASON_SIZE];
@@ -209,7 +209,7 @@ void away_stage (dispatcher *by, const client *call, const px_outcome *outcome)
     const char *at = outcome->bytes;
     if (call->away_ns && outcome->code == PX_OK && at &&
         outputs_next (at, at + outcome->bytes_size, &head))
-        desk_stage (by->maker.desk, call->sent.serial, &head, at + sizeof head);
+        coordinator_stage (by->maker.coordinator, call->sent.serial, &head, at + sizeof head);
 }
 
 void away_take_job (dispatcher *by, client *call, const px_outcome *outcome)
@@ -230,7 +230,8 @@ void away_take_job (dispatcher *by, client *call, const px_outcome *outcome)
 /* The library starts a command again by itself if its host is lost. */
 void away_watch (dispatcher *by, client *call)
 {
-    const desk_progress progress = desk_progress_of (by->maker.desk, call->sent.serial);
+    const coordinator_progress progress =
+        coordinator_progress_of (by->maker.coordinator, call->sent.serial);
     if (!strcmp (progress.peer, call->host))
         return;
     away_discard (by, call, WASTE_LOST, AWAY_LOST);

@@ -2,7 +2,7 @@
 #ifndef PXI_COMMANDS_CC_CHOICES_H
 #define PXI_COMMANDS_CC_CHOICES_H
 
-#include "commands/protocol/shell.h"
+#include "commands/template/shell.h"
 
 /* Further letters of records (preload.h). Each record has the value of SHELL. */
 #define CHOICES_SHELL "S"    /* for the command that follows */

@@ -21,7 +21,7 @@
 #include "commands/cc/foreground.h"
 #include "commands/cc/relay.h"
 #include "commands/files/commit.h"
-#include "commands/protocol/programs.h"
+#include "commands/host/programs.h"
 #include "commands/protocol/protocol.h"
 #include "cli/executor.h"
 #include "cli/output.h"

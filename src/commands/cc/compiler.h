@@ -6,7 +6,7 @@
 #include <limits.h>
 #include <stdbool.h>
 
-#include "commands/protocol/shell.h"
+#include "commands/support/text.h"
 
 /* Texts have strings, each with a NUL byte. */
 typedef struct compilation {

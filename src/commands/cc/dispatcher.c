@@ -286,7 +286,7 @@ static void wait_for_news (dispatcher *by, int listener)
     size_t n_staged = 0, n_taken = 0; /* further results wait for the next batch */
     n = 2;
     EACH_CLIENT (at, by) {
-        if (n_staged < DESK_BATCH_MAX && events[n + 1].revents &&
+        if (n_staged < COORDINATOR_BATCH_MAX && events[n + 1].revents &&
             px_job_wait (at->job, 0, &outcome) == PX_OK) {
             away_stage (by, at, &outcome);
             n_staged++;
@@ -297,7 +297,8 @@ static void wait_for_news (dispatcher *by, int listener)
     EACH_CLIENT (at, by) {
         if (events[n].revents)
             hear (by, at);
-        if (at->job && px_job_wait (at->job, 0, &outcome) == PX_OK && n_taken++ < DESK_BATCH_MAX)
+        if (at->job && px_job_wait (at->job, 0, &outcome) == PX_OK &&
+            n_taken++ < COORDINATOR_BATCH_MAX)
             away_take_job (by, at, &outcome);
         if (at->channel.fd < 0 && !at->job)
             client_free (by, at);
@@ -326,12 +327,12 @@ static void expect_signals (void)
 
 void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool is_quiet)
 {
-    const desk_plan plan = {
+    const coordinator_plan plan = {
         .peer = with->peer, .context = with, .wake = hosts_wake, .note_system = hosts_note_system};
     with->policy.tries_all = true;
     dispatcher own = {.hosts = with,
                       .counts = PX_REPORT_INIT,
-                      .maker = {.desk = desk_open (&plan),
+                      .maker = {.coordinator = coordinator_open (&plan),
                                 .secrets = secrets,
                                 .may_lend = !with->wanted && !with->keeps_software},
                       .samples = pxi_samples_open (getenv (PXI_BENCH_VARIABLE)),
@@ -339,19 +340,20 @@ void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool
                           is_quiet ? 0 : px_deadline_ns (ALONE_NS + pxi_fixed_patience_ns ())};
     expect_signals ();
     pxi_list_init (&own.clients);
-    if (!own.maker.desk)
+    if (!own.maker.coordinator)
         dispatcher_refuse (listener, strerror (errno));
-    for (uint64_t end_ns = px_deadline_ns (END_NS); own.maker.desk && !is_due (&own, end_ns);) {
+    for (uint64_t end_ns = px_deadline_ns (END_NS);
+         own.maker.coordinator && !is_due (&own, end_ns);) {
         bool had_clients = own.n_clients;
         wait_for_news (&own, listener);
         if (own.n_clients && px_now_ns () >= own.look_ns) {
             hosts_look (with);
             own.look_ns = px_deadline_ns (FRESH_NS);
         }
-        desk_set_excess (own.maker.desk, with->excess_ns);
-        own.wake_ns = desk_tick (own.maker.desk, 0);
+        coordinator_set_excess (own.maker.coordinator, with->excess_ns);
+        own.wake_ns = coordinator_tick (own.maker.coordinator, 0);
         if (own.n_clients)
-            wake_at (&own, px_deadline_ns (DESK_TICK_NS));
+            wake_at (&own, px_deadline_ns (COORDINATOR_TICK_NS));
         decide (&own);
         answers_flush (&own);
         answers_tell_sums (&own);
@@ -362,7 +364,7 @@ void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool
     close (listener);
     pxi_descriptor_close (own.samples);
     answers_close_build (&own);
-    desk_close (&own.maker.desk);
+    coordinator_close (&own.maker.coordinator);
     request_maker_free (&own.maker);
     px_peer_close (&with->peer, 0);
     rerun_free (&with->policy);

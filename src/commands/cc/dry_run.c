@@ -13,7 +13,7 @@
 #include "base/print.h"
 #include "commands/cc/preload.h"
 #include "commands/cc/recipe.h"
-#include "commands/protocol/variables.h"
+#include "commands/host/variables.h"
 #include "cli/executor.h"
 
 /* The empty reference keeps the text of a hook, which -p prints, from looking like a record. */

@@ -6,7 +6,7 @@
 #include "base/cgroup.h"
 #include "base/number.h"
 #include "base/print.h"
-#include "commands/protocol/causes.h"
+#include "commands/policy/causes.h"
 #include "core/limits.h"
 
 #define OUT_NS UINT64_C (60000000000)

@@ -6,8 +6,8 @@
 
 #include <peerexec/job.h>
 
-#include "commands/protocol/rerun.h"
-#include "commands/protocol/system.h"
+#include "commands/policy/rerun.h"
+#include "commands/host/system.h"
 #include "core/need.h"
 
 enum { HOSTS_MAX = 1024 };
@@ -41,7 +41,7 @@ typedef struct hosts {
 
 /* Ring the bell. Any thread may call this. */
 void hosts_wake (void *context);
-/* The note_system of the desk, in any thread. */
+/* The note_system of the coordinator, in any thread. */
 void hosts_note_system (void *context, system_notice kind, const char *peer, const char *about);
 /* Move the messages of those notes to a text. */
 void hosts_take_notices (hosts *of, text *to);

@@ -14,6 +14,7 @@
 #include "base/number.h"
 #include "base/print.h"
 #include "base/secrets.h"
+#include "commands/template/shell.h"
 
 enum {
     NAME_SIZE = 48,

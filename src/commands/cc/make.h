@@ -5,8 +5,8 @@
 #include <sys/types.h>
 
 #include "base/digest.h"
-#include "commands/protocol/shell.h"
-#include "commands/protocol/variables.h"
+#include "commands/support/text.h"
+#include "commands/host/variables.h"
 
 #define MAKE_DEFAULT_SHELL "PEEREXEC_SHELL" /* the variable that replaces /bin/sh */
 #define MAKE_REMEDY "Name the shell yourself, as in make SHELL='peer-sh --shell /bin/bash'"

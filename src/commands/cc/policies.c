@@ -5,9 +5,9 @@
 
 #include "base/clock.h"
 #include "commands/cc/call.h"
-#include "commands/protocol/variables.h"
+#include "commands/host/variables.h"
 
-/* A thread of the desk may still be answering a question of a call that was taken back. */
+/* A thread of the coordinator may still be answering a question of a call that was taken back. */
 #define LINGER_NS UINT64_C (600000000000)
 enum { KEPT_MAX = 64 /* a recursive make may visit thousands of directories */ };
 

@@ -7,8 +7,9 @@
 #include "base/names.h"
 #include "base/print.h"
 #include "commands/cc/compiler.h"
-#include "commands/protocol/describe.h"
-#include "commands/protocol/programs.h"
+#include "commands/policy/describe.h"
+#include "commands/host/programs.h"
+#include "commands/template/shell.h"
 
 static const char *base_name (const char *path)
 {

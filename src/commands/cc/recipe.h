@@ -3,7 +3,7 @@
 #ifndef PXI_COMMANDS_CC_RECIPE_H
 #define PXI_COMMANDS_CC_RECIPE_H
 
-#include "commands/protocol/shell.h"
+#include "commands/support/text.h"
 
 /* Add the words that are in the place of a program, or of an interpreter's script, each with a NUL byte. */
 void recipe_list_programs (const char *script, text *to);

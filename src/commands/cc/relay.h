@@ -3,7 +3,7 @@
 #ifndef PXI_COMMANDS_CC_RELAY_H
 #define PXI_COMMANDS_CC_RELAY_H
 
-#include "commands/protocol/shell.h"
+#include "commands/support/text.h"
 
 typedef struct relay {
     int to;            /* the descriptor of this process */

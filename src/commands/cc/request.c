@@ -14,10 +14,10 @@
 #include "commands/cc/recipe.h"
 #include "commands/protocol/modes.h"
 #include "commands/protocol/detached.h"
-#include "commands/protocol/fallback.h"
-#include "commands/protocol/paths.h"
+#include "commands/policy/fallback.h"
+#include "commands/host/paths.h"
 #include "commands/protocol/place.h"
-#include "commands/protocol/variables.h"
+#include "commands/host/variables.h"
 
 #define OTHER_CPU "-march=native describes the local CPU, and another host may have a different one"
 enum { LINKED_MAX = 128 /* each is a mount in every virtual root */, RECALLS_MAX = 256 };
@@ -77,12 +77,13 @@ static bool add_ticket (request_maker *by, request *to, const parts *of, const t
                                .may_lend = by->may_lend};
     to->common = programs ? policies_acquire (&by->policies, &plan, to->is_compiler) : NULL;
     if (to->common && words && inputs &&
-        desk_add (by->desk,
-                  &(desk_ticket){.serial = ++by->n_tickets,
-                                 .number = 1,
-                                 .job = to->common->job,
-                                 .earlier = earlier,
-                                 .names = {.words = words, .inputs = inputs, .with = of->with}}))
+        coordinator_add (
+            by->coordinator,
+            &(coordinator_ticket){.serial = ++by->n_tickets,
+                                  .number = 1,
+                                  .job = to->common->job,
+                                  .earlier = earlier,
+                                  .names = {.words = words, .inputs = inputs, .with = of->with}}))
         to->serial = by->n_tickets;
     free (programs);
     free (words);
@@ -98,7 +99,7 @@ static const char *add_rooted (request_maker *by, request *to, const parts *all,
     parts checked = *all;
     const char **programs = text_list (&all->required), **versions = text_list (&all->versions);
     bool is_added = programs && versions && add_ticket (by, to, all, named, earlier);
-    checked.plan.has_desk = checked.plan.has_fallback = true;
+    checked.plan.has_coordinator = checked.plan.has_fallback = true;
     checked.plan.modes = MODES_ROOT;
     if (by->may_lend && !all->only_compiles)
         checked.plan.system = SYSTEM_RESTARTS;
@@ -355,7 +356,7 @@ bool request_has_escaped (request_maker *by, const request *of, const void *log,
 
 void request_end (request_maker *by, request *of)
 {
-    desk_remove (by->desk, of->serial);
+    coordinator_remove (by->coordinator, of->serial);
     policies_release (&of->common);
     free (of->bytes.bytes);
     free (of->inputs.bytes);

@@ -1,17 +1,17 @@
 /* A call as the input of a job, whose root `command.call` has another host run the command. A compiler or a recipe
- * runs there in a virtual root, so its call also gets a ticket at the desk (commands/files/desk.h). */
+ * runs there in a virtual root, so its call also gets a ticket at the coordinator (commands/files/coordinator.h). */
 #ifndef PXI_COMMANDS_CC_REQUEST_H
 #define PXI_COMMANDS_CC_REQUEST_H
 
 #include "commands/cc/call.h"
 #include "commands/cc/policies.h"
 #include "commands/cc/toolchain.h"
-#include "commands/files/desk.h"
-#include "commands/protocol/table.h"
+#include "commands/files/coordinator.h"
+#include "commands/support/table.h"
 
 /* The dispatcher's knowledge of this host's compilers and their files. */
 typedef struct request_maker {
-    desk *desk;
+    coordinator *coordinator;
     const char *const *secrets; /* as in exports_plan */
     toolchain *toolchains;
     policy *policies;
@@ -39,7 +39,7 @@ const char *request_make (request_maker *by, const call_packet *packet, const te
 bool request_has_escaped (request_maker *by, const request *of, const void *log, size_t size);
 /* Remove the ticket, so that other hosts get no further files. The subject stays. */
 void request_end (request_maker *by, request *of);
-/* Call this after the desk was closed. */
+/* Call this after the coordinator was closed. */
 void request_maker_free (request_maker *of);
 
 #endif

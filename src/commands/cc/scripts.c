@@ -9,9 +9,10 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "commands/cc/recipe.h"
-#include "commands/protocol/describe.h"
-#include "commands/protocol/programs.h"
-#include "commands/protocol/variables.h"
+#include "commands/policy/describe.h"
+#include "commands/host/programs.h"
+#include "commands/host/variables.h"
+#include "commands/template/shell.h"
 
 enum { SCRIPT_SIZE_MAX = 1 << 16 /* bytes that are examined */ };
 

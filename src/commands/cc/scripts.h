@@ -2,8 +2,8 @@
 #ifndef PXI_COMMANDS_CC_SCRIPTS_H
 #define PXI_COMMANDS_CC_SCRIPTS_H
 
-#include "commands/protocol/shell.h"
-#include "commands/protocol/table.h"
+#include "commands/support/text.h"
+#include "commands/support/table.h"
 
 /* Return a warning about a script that cannot work because its lines end with CRLF; NULL = there is none. The caller
  * frees it. Each script is added to `reported`, and is not reported again. */

@@ -18,6 +18,7 @@
 #include "commands/cc/recipe.h"
 #include "commands/cc/scripts.h"
 #include "cli/output.h"
+#include "commands/template/shell.h"
 
 /* Passes the shell of a recipe on to $(SHELL) in that recipe. */
 #define RECIPE_VARIABLE "PEEREXEC_RECIPE"

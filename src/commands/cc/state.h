@@ -8,8 +8,8 @@
 #include "commands/cc/hosts.h"
 #include "commands/cc/request.h"
 #include "commands/cc/streamed.h"
-#include "commands/protocol/fallback.h"
-#include "commands/protocol/waste.h"
+#include "commands/policy/fallback.h"
+#include "commands/policy/waste.h"
 #include "core/limits.h"
 
 typedef struct client {

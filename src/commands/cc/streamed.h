@@ -5,7 +5,7 @@
 
 #include <peerexec/job.h>
 
-#include "commands/protocol/shell.h"
+#include "commands/support/text.h"
 
 /* For standard output and error. Zeros: nothing has come. */
 typedef struct streamed {

@@ -6,7 +6,7 @@
 #include "base/backoff.h"
 #include "commands/cc/compiler.h"
 #include "commands/files/recall.h"
-#include "commands/protocol/programs.h"
+#include "commands/host/programs.h"
 
 enum { TOOLCHAIN_PROGRAMS_MAX = 4 };
 

@@ -9,7 +9,7 @@
 #include "commands/cc/scripts.h"
 #include "commands/client/state.h"
 #include "commands/files/clocks.h"
-#include "commands/protocol/programs.h"
+#include "commands/host/programs.h"
 #include "cli/output.h"
 
 /* A pattern of --return may be for a file that only some commands write. But a long run should not lose all of its

@@ -4,7 +4,7 @@
 
 #include "commands/client/queue.h"
 #include "commands/protocol/protocol.h"
-#include "commands/protocol/table.h"
+#include "commands/support/table.h"
 
 struct run;
 

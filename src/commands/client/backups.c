@@ -12,7 +12,7 @@
 #include "cli/output.h"
 #include "cli/scratch.h"
 #include "commands/files/clocks.h"
-#include "commands/protocol/table.h"
+#include "commands/support/table.h"
 
 #define SUFFIX ".before-attach"
 

@@ -1,6 +1,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "commands/template/shell.h"
 #include "base/print.h"
 #include "cli/output.h"
 #include "commands/client/state.h"

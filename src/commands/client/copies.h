@@ -4,7 +4,7 @@
 
 #include "commands/client/fleet.h"
 #include "commands/files/snapshot.h"
-#include "commands/protocol/table.h"
+#include "commands/support/table.h"
 
 struct run;
 struct command;

@@ -317,11 +317,11 @@ static bool take_message (struct run *in, channel_message *message)
 /* End a cancelled DRIVEN_PREPARES without its host, which may be slow, unless its files are being committed. */
 static void withdraw (struct run *in, struct command *start)
 {
-    desk *files = fleet_desk (in->fleet);
+    coordinator *files = fleet_coordinator (in->fleet);
     const char *host = start->attempts[0].last.peer;
     const uint64_t age_ns = px_now_ns () - start->begun_ns;
     const rerun_host *known = rerun_find (&in->policy, host, false);
-    if (!start->is_away || (files && !desk_accept (files, start->serial)))
+    if (!start->is_away || (files && !coordinator_accept (files, start->serial)))
         return;
     if (age_ns >= SLOW_START_NS + pxi_fixed_patience_ns () && *host &&
         !fleet_is_here (in->fleet, host) && !(known && known->n_successes) &&

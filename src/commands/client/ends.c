@@ -7,8 +7,8 @@
 
 #include "base/number.h"
 #include "base/print.h"
-#include "commands/protocol/causes.h"
-#include "commands/protocol/programs.h"
+#include "commands/policy/causes.h"
+#include "commands/host/programs.h"
 #include "commands/client/state.h"
 #include "cli/output.h"
 
@@ -667,7 +667,7 @@ static void take_for_abort (fleet_end *of)
     result->exit_code = EXIT_ABORTED;
     result->slot = 1;
     of->is_decided = true;
-    of->verdict = (desk_verdict){.answer = COMMIT_ABORT};
+    of->verdict = (coordinator_verdict){.answer = COMMIT_ABORT};
     pxi_format (of->verdict.why.shown, sizeof of->verdict.why.shown, "%.200s", of->note);
     reason_word (&of->verdict.why, REASON_UNSHARED, result->peer);
     result->note_size = 0;

@@ -23,10 +23,11 @@
 #include "base/number.h"
 #include "base/print.h"
 #include "commands/client/wakeup.h"
-#include "commands/protocol/causes.h"
-#include "commands/protocol/describe.h"
+#include "commands/policy/causes.h"
+#include "commands/policy/describe.h"
 #include "commands/protocol/detached.h"
 #include "commands/protocol/modes.h"
+#include "commands/policy/modes.h"
 #include "commands/protocol/outputs.h"
 #include "cli/attached.h"
 #include "cli/cluster.h"
@@ -58,7 +59,7 @@ enum {
 struct heard {
     fleet_end end;
     struct heard *next;
-    bool is_staged; /* desk_stage () has seen it */
+    bool is_staged; /* coordinator_stage () has seen it */
 };
 
 /* A job, and the threads that hear its root. */
@@ -77,10 +78,10 @@ typedef struct lane {
 struct fleet {
     fleet_plan plan;
     struct local_cluster local;
-    px_peer *submitter;  /* it has the jobs */
-    px_peer *local_peer; /* it has the slots of this host; NULL = none */
-    desk *desk;          /* NULL = none */
-    text input;          /* of each root */
+    px_peer *submitter;       /* it has the jobs */
+    px_peer *local_peer;      /* it has the slots of this host; NULL = none */
+    coordinator *coordinator; /* NULL = none */
+    text input;               /* of each root */
     lane lanes[LANES_MAX];
     int n_lanes; /* that were ever used */
     /* With --not-here, a local peer of this name is opened only for DRIVER_LOCAL; "" = there is no such case. */
@@ -279,7 +280,7 @@ void fleet_look (fleet *of)
             of->others[of->n_others++] = of->others[i];
     }
     of->n_slots = fleet_slots (of, 1);
-    desk_set_excess (of->desk, pxi_above (detect_ns, PXI_DETECT_NS));
+    coordinator_set_excess (of->coordinator, pxi_above (detect_ns, PXI_DETECT_NS));
 }
 
 bool fleet_has_changed (const fleet *of)
@@ -364,11 +365,11 @@ static void make_input (fleet *of)
     const fleet_plan *plan = &of->plan;
     command_plan head = plan->head;
     head.spares_host = spares_host (of, plan);
-    head.has_desk = of->desk && plan->exports;
+    head.has_coordinator = of->coordinator && plan->exports;
     head.modes = modes_of (plan, plan->place->spool && *plan->place->spool);
     head.has_fallback = of->local_peer && !head.once && !head.isolates;
     head.has_need = plan->need != NULL;
-    head.system = !head.has_desk          ? SYSTEM_UNOBSERVED
+    head.system = !head.has_coordinator   ? SYSTEM_UNOBSERVED
                   : plan->place->software ? SYSTEM_WARNS
                   : plan->lends           ? SYSTEM_BORROWED
                                           : SYSTEM_RESTARTS;
@@ -427,7 +428,7 @@ static px_err submit (lane *to, px_job_options *options, const text *input, char
     all.n_numbers = n;
     all.output = plan->head.streams ? add_output : NULL;
     all.output_context = to->in;
-    all.question_context = to->in->desk;
+    all.question_context = to->in->coordinator;
     all.why = why;
     return input->failed
                ? PX_ENOMEM
@@ -565,9 +566,9 @@ static void add_end (fleet *to, const fleet_end *added)
  * wants to run it in place, and it is used only while no host has wanted that. */
 static bool is_unclaimed (const fleet *of, const lane *to)
 {
-    return of->plan.head.is_driven && of->has_roots && of->desk && !of->local_peer &&
+    return of->plan.head.is_driven && of->has_roots && of->coordinator && !of->local_peer &&
            !of->plan.is_ordered && !to->terms.is_shared && !has_live_files (&of->plan) &&
-           !desk_has_claims (of->desk);
+           !coordinator_has_claims (of->coordinator);
 }
 
 uint64_t fleet_begin (fleet *of, const fleet_command *begun)
@@ -597,19 +598,19 @@ uint64_t fleet_begin (fleet *of, const fleet_command *begun)
                                .block_size = begun->inputs->block_size,
                                .files_size =
                                    (files ? files->size : 0) + (common ? common->size : 0)};
-    const desk_ticket ticket = {.serial = request.serial,
-                                .number = begun->number,
-                                .job = of->plan.exports,
-                                .earlier = of->plan.earlier,
-                                .names = begun->names,
-                                .aborted_at = begun->aborted_at,
-                                .is_local = fleet_is_local_lane (of, begun->lane),
-                                .is_private = begun->is_private,
-                                .refuses_claims = head.flags & DRIVEN_IS_UNCLAIMED,
-                                .allows_direct = !server && !begun->is_repeated &&
-                                                 !of->plan.is_ordered &&
-                                                 !has_live_files (&of->plan)};
-    if (of->desk && !of->n_waiting && !desk_add (of->desk, &ticket))
+    const coordinator_ticket ticket = {.serial = request.serial,
+                                       .number = begun->number,
+                                       .job = of->plan.exports,
+                                       .earlier = of->plan.earlier,
+                                       .names = begun->names,
+                                       .aborted_at = begun->aborted_at,
+                                       .is_local = fleet_is_local_lane (of, begun->lane),
+                                       .is_private = begun->is_private,
+                                       .refuses_claims = head.flags & DRIVEN_IS_UNCLAIMED,
+                                       .allows_direct = !server && !begun->is_repeated &&
+                                                        !of->plan.is_ordered &&
+                                                        !has_live_files (&of->plan)};
+    if (of->coordinator && !of->n_waiting && !coordinator_add (of->coordinator, &ticket))
         fail ("inputs");
     text_add (piece, (const char *)&request, sizeof request);
     add_inputs (piece, begun->inputs, server);
@@ -712,20 +713,22 @@ fleet_end fleet_end_of (command_result *memory)
 }
 
 /* The requests of a persistent worker's piece share one log, which comes with the last result. */
-static desk_verdict commit_piece (fleet *by, uint64_t serial, const char *at, const char *end)
+static coordinator_verdict commit_piece (fleet *by, uint64_t serial, const char *at,
+                                         const char *end)
 {
-    desk_verdict found = {.answer = COMMIT_DONE};
+    coordinator_verdict found = {.answer = COMMIT_DONE};
     for (command_result told; outputs_next (at, end, &told); at += command_result_size (&told)) {
-        desk_stage (by->desk, serial, &told, at + sizeof told);
+        coordinator_stage (by->coordinator, serial, &told, at + sizeof told);
         if (told.files_size)
-            desk_commit (by->desk, serial, at + sizeof told + told.output_size + told.error_size,
-                         told.files_size, told.flags & RESULT_LARGE_FILES, &found);
+            coordinator_commit (by->coordinator, serial,
+                                at + sizeof told + told.output_size + told.error_size,
+                                told.files_size, told.flags & RESULT_LARGE_FILES, &found);
     }
     return found;
 }
 
 /* Return the end of a received result, with a copy of the accesses of its piece. */
-static fleet_end end_with_accesses (command_result *result, const desk_accesses *told)
+static fleet_end end_with_accesses (command_result *result, const coordinator_accesses *told)
 {
     const text *accesses = &told->summary;
     const bool has_accesses = !accesses->failed;
@@ -744,7 +747,7 @@ static fleet_end end_with_accesses (command_result *result, const desk_accesses 
 
 /* `verdict` is that of a persistent worker's piece; NULL = there is none. */
 static void add_results (const lane *from, const char *at, const char *end,
-                         const desk_verdict *verdict, const desk_accesses *accesses)
+                         const coordinator_verdict *verdict, const coordinator_accesses *accesses)
 {
     fleet *to = from->in;
     for (command_result told; outputs_next (at, end, &told) && !(told.flags & RESULT_IS_RECEIPT);
@@ -753,10 +756,10 @@ static void add_results (const lane *from, const char *at, const char *end,
         bool is_piece = to->plan.head.server && !told.slot;
         told.serial *= is_piece ? COMMAND_BATCH_MAX : 1;
         told.serial |= (uint64_t)(from - to->lanes) << COMMAND_LANE_SHIFT;
-        if (to->desk && to->plan.head.server)
-            desk_remove (to->desk, told.serial);
+        if (to->coordinator && to->plan.head.server)
+            coordinator_remove (to->coordinator, told.serial);
         for (uint32_t i = 0; i < (is_piece ? COMMAND_BATCH_MAX : 1); i++, told.serial++) {
-            command_result *result = desk_receive (to->desk, &told, at + sizeof told);
+            command_result *result = coordinator_receive (to->coordinator, &told, at + sizeof told);
             if (!result)
                 fail ("output");
             fleet_end added = to->plan.head.is_driven ? end_with_accesses (result, accesses)
@@ -770,24 +773,24 @@ static void add_results (const lane *from, const char *at, const char *end,
     }
 }
 
-/* On a thread of the desk. A persistent worker waits for the verdict, so its log is committed at once. */
+/* On a thread of the coordinator. A persistent worker waits for the verdict, so its log is committed at once. */
 static bool take_finished (void *context, uint64_t serial, const void *results, size_t size)
 {
     fleet *of = context;
     const lane *from = &of->lanes[serial >> COMMAND_LANE_SHIFT];
     const char *at = results, *end = at + size;
-    desk_verdict verdict = {.answer = COMMIT_DONE};
+    coordinator_verdict verdict = {.answer = COMMIT_DONE};
     if (of->plan.head.server)
         verdict = commit_piece (of, serial, at, end);
-    const desk_accesses accesses = of->plan.head.is_driven && verdict.answer == COMMIT_DONE
-                                       ? desk_take_accesses (of->desk, serial)
-                                       : (desk_accesses){.summary.failed = true};
+    const coordinator_accesses accesses = of->plan.head.is_driven && verdict.answer == COMMIT_DONE
+                                              ? coordinator_take_accesses (of->coordinator, serial)
+                                              : (coordinator_accesses){.summary.failed = true};
     add_results (from, at, end, of->plan.head.server ? &verdict : NULL, &accesses);
     free (accesses.summary.bytes);
     return verdict.answer == COMMIT_DONE;
 }
 
-/* On a thread of the desk. */
+/* On a thread of the coordinator. */
 static void tell_resumed (void *context, uint64_t number, const char *peer, const char *before)
 {
     const fleet *of = context;
@@ -808,7 +811,7 @@ static void queue_heartbeat (fleet *of, fleet_heartbeat beat, const char *peer)
     pthread_mutex_unlock (&of->lock);
 }
 
-/* On a thread of the desk, like the next function. */
+/* On a thread of the coordinator, like the next function. */
 static void add_heartbeat (void *context, const question_head *head, const char *peer)
 {
     const fleet_heartbeat beat = {head->serial, head->attempt, head->running,
@@ -855,30 +858,30 @@ static void add_claim (void *context, uint64_t serial, uint64_t attempt, const c
 void fleet_commit (fleet *of, fleet_end *ended)
 {
     const command_result *result = ended->result;
-    if (!ended->is_decided && result->files_size && of && of->desk)
-        desk_commit (of->desk, ended->serial, ended->files, result->files_size,
-                     result->flags & RESULT_LARGE_FILES, &ended->verdict);
+    if (!ended->is_decided && result->files_size && of && of->coordinator)
+        coordinator_commit (of->coordinator, ended->serial, ended->files, result->files_size,
+                            result->flags & RESULT_LARGE_FILES, &ended->verdict);
     ended->is_decided = true;
 }
 
 void fleet_validate (fleet *of, fleet_end *ended)
 {
     const command_result *result = ended->result;
-    if (!ended->is_decided && result->files_size && of && of->desk)
-        desk_validate (of->desk, ended->serial, ended->files, result->files_size,
-                       result->flags & RESULT_LARGE_FILES, &ended->verdict);
+    if (!ended->is_decided && result->files_size && of && of->coordinator)
+        coordinator_validate (of->coordinator, ended->serial, ended->files, result->files_size,
+                              result->flags & RESULT_LARGE_FILES, &ended->verdict);
     ended->is_decided |= ended->verdict.answer != COMMIT_DONE;
 }
 
 void fleet_forget (fleet *of, uint64_t serial)
 {
-    if (of && of->desk && !of->plan.head.server)
-        desk_remove (of->desk, serial);
+    if (of && of->coordinator && !of->plan.head.server)
+        coordinator_remove (of->coordinator, serial);
 }
 
 uint64_t fleet_turn (fleet *of, uint64_t number)
 {
-    return of->desk ? desk_tick (of->desk, number) : PX_FOREVER;
+    return of->coordinator ? coordinator_tick (of->coordinator, number) : PX_FOREVER;
 }
 
 /* The root may wait until this process has heard it, while this process tells it something. So a thread hears. No more
@@ -892,13 +895,14 @@ static void *hear_all (void *context)
     while (px_job_hear (own->job, PX_FOREVER, &bytes, &size) == PX_OK) {
         command_result first = {0};
         const char *end = (const char *)bytes + size;
-        const bool is_whole =
-            of->desk && outputs_next (bytes, end, &first) && !(first.flags & RESULT_IS_RECEIPT);
+        const bool is_whole = of->coordinator && outputs_next (bytes, end, &first) &&
+                              !(first.flags & RESULT_IS_RECEIPT);
         const bool is_direct =
             is_whole && (of->plan.head.server ? first.slot : first.flags & RESULT_HAD_ROOT);
         const uint64_t serial = first.serial | (uint64_t)(own - of->lanes) << COMMAND_LANE_SHIFT;
-        if (!is_direct || desk_accept (of->desk, serial))
-            add_results (own, bytes, end, NULL, &(desk_accesses){.is_own = !of->desk});
+        if (!is_direct || coordinator_accept (of->coordinator, serial))
+            add_results (own, bytes, end, NULL,
+                         &(coordinator_accesses){.is_own = !of->coordinator});
     }
     own->is_over = true;
     if (own != of->lanes)
@@ -929,8 +933,9 @@ static void close_lane (lane *closed)
     fleet *of = closed->in;
     const int index = (int)(closed - of->lanes);
     stop_lane (closed);
-    for (uint64_t i = 0; of->desk && of->plan.head.server && i < closed->n_sent; i++)
-        desk_remove (of->desk, (uint64_t)index << COMMAND_LANE_SHIFT | i * COMMAND_BATCH_MAX);
+    for (uint64_t i = 0; of->coordinator && of->plan.head.server && i < closed->n_sent; i++)
+        coordinator_remove (of->coordinator,
+                            (uint64_t)index << COMMAND_LANE_SHIFT | i * COMMAND_BATCH_MAX);
     px_job_free (&closed->job);
     pthread_mutex_lock (&of->lock);
     of->last = NULL;
@@ -1159,17 +1164,18 @@ static void note_end (fleet *of, const fleet_end *end)
 /* Stage the next batch of queued ends, unless one is staged. Only this thread removes ends. */
 static void stage_batch (fleet *of)
 {
-    const fleet_end *batch[DESK_BATCH_MAX];
+    const fleet_end *batch[COORDINATOR_BATCH_MAX];
     size_t n = 0;
     pthread_mutex_lock (&of->lock);
-    for (struct heard *at = of->first; at && !at->is_staged && n < DESK_BATCH_MAX; at = at->next) {
+    for (struct heard *at = of->first; at && !at->is_staged && n < COORDINATOR_BATCH_MAX;
+         at = at->next) {
         at->is_staged = true;
         batch[n] = &at->end;
         n += at->end.result && !at->end.is_decided;
     }
     pthread_mutex_unlock (&of->lock);
     for (size_t i = 0; n > 1 && i < n; i++)
-        desk_stage (of->desk, batch[i]->serial, batch[i]->result, batch[i]->output);
+        coordinator_stage (of->coordinator, batch[i]->serial, batch[i]->result, batch[i]->output);
 }
 
 bool fleet_take (fleet *of, fleet_end *end)
@@ -1213,23 +1219,24 @@ static bool begin (fleet *made)
     if (!open_peers (made, plan) ||
         (plan->prepare && !plan->prepare (plan->context, made->submitter, plan)))
         return false;
-    const desk_plan answers = {.peer = made->submitter,
-                               .finish = take_finished,
-                               .context = made,
-                               .job = plan->exports,
-                               .own_peer = made->local_peer ? px_peer_name (made->local_peer)
-                                                            : made->reserve,
-                               .claims_max = made->local_peer ? local_slots (plan) : 0,
-                               .is_ordered = plan->is_ordered,
-                               .is_persistent = plan->head.server != COMMAND_ENDS,
-                               .has_driver = plan->head.is_driven,
-                               .wake = wakeup_ring,
-                               .note_resumed = has_live_files (plan) ? tell_resumed : NULL,
-                               .note_heartbeat = add_heartbeat,
-                               .note_claim = add_claim,
-                               .note_system = tell_system};
-    bool needs_desk = plan->exports || !plan->head.server; /* if only for large outputs */
-    if (needs_desk && !plan->head.is_detached && !(made->desk = desk_open (&answers)))
+    const coordinator_plan answers = {.peer = made->submitter,
+                                      .finish = take_finished,
+                                      .context = made,
+                                      .job = plan->exports,
+                                      .own_peer = made->local_peer ? px_peer_name (made->local_peer)
+                                                                   : made->reserve,
+                                      .claims_max = made->local_peer ? local_slots (plan) : 0,
+                                      .is_ordered = plan->is_ordered,
+                                      .is_persistent = plan->head.server != COMMAND_ENDS,
+                                      .has_driver = plan->head.is_driven,
+                                      .wake = wakeup_ring,
+                                      .note_resumed = has_live_files (plan) ? tell_resumed : NULL,
+                                      .note_heartbeat = add_heartbeat,
+                                      .note_claim = add_claim,
+                                      .note_system = tell_system};
+    bool needs_coordinator = plan->exports || !plan->head.server; /* if only for large outputs */
+    if (needs_coordinator && !plan->head.is_detached &&
+        !(made->coordinator = coordinator_open (&answers)))
         return output_complain ("threads", strerror (errno));
     make_input (made);
     return plan->head.is_detached || open_lane (made, made->lanes[0].terms, why) == 0 ||
@@ -1260,7 +1267,7 @@ void fleet_close (fleet **of)
     fleet_cancel (closed);
     EACH_LANE (at, closed)
         stop_lane (at);
-    desk_close (&closed->desk);
+    coordinator_close (&closed->coordinator);
     EACH_LANE (at, closed)
         close_lane (at);
     px_peer_close (&closed->local_peer, 0);
@@ -1276,9 +1283,9 @@ void fleet_close (fleet **of)
     free (closed);
 }
 
-desk *fleet_desk (const fleet *of)
+coordinator *fleet_coordinator (const fleet *of)
 {
-    return of->desk;
+    return of->coordinator;
 }
 
 px_job *fleet_job (const fleet *of)

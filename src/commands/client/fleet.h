@@ -14,15 +14,15 @@
 
 #include <peerexec/file.h>
 
-#include "commands/files/desk.h"
-#include "commands/protocol/control.h"
+#include "commands/files/coordinator.h"
+#include "commands/policy/control.h"
 #include "commands/protocol/driven.h"
 #include "commands/protocol/driver.h"
 #include "commands/protocol/place.h"
 #include "core/need.h"
 #include "cli/terms.h"
 #include "commands/protocol/protocol.h"
-#include "commands/protocol/shell.h"
+#include "commands/support/text.h"
 #include "commands/input/sources.h"
 #include "store/profile.h"
 
@@ -76,7 +76,7 @@ typedef struct fleet_command {
     text *notes;                /* commands/protocol/protocol.h; NULL = none */
     int lane;                   /* 0 = any host */
     exports_names names;
-    const char *aborted_at; /* as in desk_ticket */
+    const char *aborted_at; /* as in coordinator_ticket */
     bool is_private;        /* those are exported only to the slots of this process */
     bool is_repeated;       /* it was sent before */
     driven_task driven;     /* the head of its packet; zero unless the plan is driven */
@@ -92,10 +92,10 @@ typedef struct fleet_end {
     const char *note;     /* of the result */
     const char *accesses; /* for the driver (files/accesses.h); NULL = it needs none */
     size_t accesses_size;
-    bool is_own;          /* with accesses: it ran on this host */
-    void *memory;         /* of all these: the caller frees it */
-    bool is_decided;      /* about its files, */
-    desk_verdict verdict; /* with this outcome */
+    bool is_own;                 /* with accesses: it ran on this host */
+    void *memory;                /* of all these: the caller frees it */
+    bool is_decided;             /* about its files, */
+    coordinator_verdict verdict; /* with this outcome */
     int refused_lane; /* not 0: this is no command's end. No host fits that lane, and it is over */
 } fleet_end;
 
@@ -123,7 +123,7 @@ void fleet_read_cluster (fleet_plan *plan);
 fleet *fleet_open (const fleet_plan *plan);
 void fleet_close (fleet **of);
 /* NULL = there is none. */
-desk *fleet_desk (const fleet *of);
+coordinator *fleet_coordinator (const fleet *of);
 /* Return the peer that offers files to the commands. */
 px_peer *fleet_peer (const fleet *of);
 /* Return the job that monitors show. */
@@ -195,7 +195,7 @@ void fleet_commit (fleet *of, fleet_end *ended);
 void fleet_validate (fleet *of, fleet_end *ended);
 /* Forget a start whose end was taken. */
 void fleet_forget (fleet *of, uint64_t serial);
-/* Say which command's turn it is, and return the next deadline, as with desk_tick (). */
+/* Say which command's turn it is, and return the next deadline, as with coordinator_tick (). */
 uint64_t fleet_turn (fleet *of, uint64_t number);
 /* Cancel all commands. Their ends follow. */
 void fleet_cancel (fleet *of);

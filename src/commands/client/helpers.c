@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/print.h"
-#include "commands/protocol/causes.h"
+#include "commands/policy/causes.h"
 #include "commands/client/state.h"
 #include "cli/output.h"
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/print.h"
+#include "commands/template/shell.h"
 #include "commands/client/state.h"
 
 /* The Python package names its script in this variable, since the command is the same for all scripts. */

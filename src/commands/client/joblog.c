@@ -13,7 +13,7 @@
 #include "base/file.h"
 #include "base/number.h"
 #include "base/prng.h"
-#include "commands/protocol/shell.h"
+#include "commands/support/text.h"
 #include "wire/text.h"
 
 #define HEADER "Seq\tHost\tStarttime\tJobRuntime\tSend\tReceive\tExitval\tSignal\tCommand"

@@ -176,7 +176,7 @@ static void review (struct run *in, uint64_t now_ns)
 static bool sleep_until (struct run *in, uint64_t until_ns)
 {
     if (run_first (in) != UINT64_MAX)
-        in->review_ns = pxi_min (in->review_ns, in->reviewed_ns + DESK_TICK_NS);
+        in->review_ns = pxi_min (in->review_ns, in->reviewed_ns + COORDINATOR_TICK_NS);
     until_ns = pxi_min (until_ns, pxi_min (in->review_ns, in->driver.kill_ns));
     until_ns = pxi_min (until_ns, pxi_min (fleet_flush (in->fleet), stopping_due_ns (in)));
     const uint64_t began_ns = px_now_ns ();

@@ -1,5 +1,5 @@
-/* Discarded attempts: find them, report them (protocol/waste.h), and keep kinds of commands local that always abort
- * (protocol/fallback.h).
+/* Discarded attempts: find them, report them (policy/waste.h), and keep kinds of commands local that always abort
+ * (policy/fallback.h).
  *
  * The library repeats lost and slow subtasks without notice. But each attempt sends a heartbeat every second, so those
  * that have run for longer are known. */

@@ -6,9 +6,10 @@
 #include <unistd.h>
 
 #include "base/print.h"
-#include "commands/protocol/programs.h"
-#include "commands/protocol/variables.h"
+#include "commands/host/programs.h"
+#include "commands/host/variables.h"
 #include "cli/output.h"
+#include "commands/template/shell.h"
 
 static bool matches (const char *word, const char *pattern)
 {

@@ -8,7 +8,7 @@
 #define PXI_COMMANDS_CLIENT_MODEL_H
 
 #include "commands/protocol/estimate.h"
-#include "commands/protocol/table.h"
+#include "commands/support/table.h"
 #include "store/learned.h"
 
 enum {

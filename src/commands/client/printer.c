@@ -13,7 +13,7 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/flush.h"
-#include "commands/protocol/shell.h"
+#include "commands/support/text.h"
 #include "cli/output.h"
 
 typedef struct spool {

@@ -10,7 +10,7 @@
 #include <peerexec/peer.h>
 
 #include "commands/client/fleet.h"
-#include "commands/protocol/template.h"
+#include "commands/template/template.h"
 
 typedef struct printer printer;
 

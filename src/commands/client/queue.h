@@ -6,7 +6,7 @@
 
 #include "commands/client/joblog.h"
 #include "commands/client/printer.h"
-#include "commands/protocol/template.h"
+#include "commands/template/template.h"
 #include "commands/input/sources.h"
 
 typedef struct queue queue;

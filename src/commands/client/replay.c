@@ -1,4 +1,4 @@
-/* Commit the logs that the desk does not: those of commands that ran on snapshots, or during --attach. */
+/* Commit the logs that the coordinator does not: those of commands that ran on snapshots, or during --attach. */
 #include <string.h>
 #include <sys/mman.h>
 
@@ -24,7 +24,7 @@ static bool had_snapshot (const struct command *command, const fleet_end *ended)
 }
 
 static void commit (struct run *in, struct command *command, const fleet_end *ended,
-                    commit_plan plan, desk_verdict *found)
+                    commit_plan plan, coordinator_verdict *found)
 {
     sharing_names memory;
     exports_names names = {0};
@@ -63,7 +63,8 @@ static void commit (struct run *in, struct command *command, const fleet_end *en
 }
 
 /* After a conflict, the log does not tell whether the snapshot had the path. */
-static void tell_again (struct run *in, const struct command *command, const desk_verdict *found)
+static void tell_again (struct run *in, const struct command *command,
+                        const coordinator_verdict *found)
 {
     reason why = found->why;
     if (why.code == ABORT_CHANGED)
@@ -83,10 +84,10 @@ void replay_commit (struct run *in, struct command *command, fleet_end *ended)
         !(in->kept || had_snapshot (command, ended)))
         return;
     ended->is_decided = true;
-    ended->verdict = (desk_verdict){.answer = COMMIT_FAILED};
+    ended->verdict = (coordinator_verdict){.answer = COMMIT_FAILED};
     reason_word (&ended->verdict.why, REASON_DAMAGED, "");
-    upload *log = is_large ? desk_take_log (fleet_desk (in->fleet), ended->serial, ended->files,
-                                            &ended->verdict)
+    upload *log = is_large ? coordinator_take_log (fleet_coordinator (in->fleet), ended->serial,
+                                                   ended->files, &ended->verdict)
                            : NULL;
     if (!is_large || log)
         commit (in, command, ended,

@@ -8,7 +8,7 @@
 
 #include <peerexec/job.h>
 
-#include "commands/protocol/template.h"
+#include "commands/template/template.h"
 
 typedef struct report report;
 

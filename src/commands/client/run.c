@@ -15,7 +15,7 @@
 #include "commands/input/references.h"
 #include "commands/input/words.h"
 #include "commands/protocol/detached.h"
-#include "commands/protocol/programs.h"
+#include "commands/host/programs.h"
 #include "commands/client/state.h"
 #include "commands/client/wakeup.h"
 #include "commands/files/staging.h"

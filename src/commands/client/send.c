@@ -7,7 +7,8 @@
 #include "base/number.h"
 #include "base/print.h"
 #include "commands/client/state.h"
-#include "commands/protocol/describe.h"
+#include "commands/protocol/label.h"
+#include "commands/policy/describe.h"
 
 /* Failures that wait for a long trial must not keep other commands from their hosts. */
 static uint32_t count_waiting (const struct run *in)
@@ -219,8 +220,8 @@ void send_command (struct run *in, struct command *sent)
         fleet_forget (in->fleet, sent->serial);
     if (!in->sharing.exports && !in->settings.fleet.head.is_detached &&
         driver_is_counted (in, &sent->item))
-        describe_label (&notes, sent->call.name ? 0 : command.number, sent->input,
-                        strlen (run_input (in, sent)));
+        label_add (&notes, sent->call.name ? 0 : command.number, sent->input,
+                   strlen (run_input (in, sent)));
     add_notes (in, sent, &notes);
     command.notes = &notes;
     command.lane = sent->lane ? sent->lane : sent->home;

@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #include "cli/logins.h"
-#include "commands/protocol/control.h"
+#include "commands/policy/control.h"
 #include "commands/client/fleet.h"
 #include "commands/client/joblog.h"
 #include "cli/options.h"

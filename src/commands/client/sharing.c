@@ -9,7 +9,7 @@
 #include "base/print.h"
 #include "cli/cluster.h"
 #include "cli/output.h"
-#include "commands/protocol/paths.h"
+#include "commands/host/paths.h"
 
 enum { SCRATCH_MAX = 4096 /* paths that are remembered; most have random names */ };
 

@@ -5,8 +5,8 @@
 
 #include "commands/client/settings.h"
 #include "commands/files/origin.h"
-#include "commands/protocol/table.h"
-#include "commands/protocol/template.h"
+#include "commands/support/table.h"
+#include "commands/template/template.h"
 
 enum { SHARING_OPTIONS = 2 /* --with, and --return with --live and --workdir */ };
 

@@ -7,7 +7,7 @@
 #include "base/number.h"
 #include "base/print.h"
 #include "cli/output.h"
-#include "commands/protocol/describe.h"
+#include "commands/policy/describe.h"
 
 int run_complain (const char *what, const char *why)
 {

@@ -12,9 +12,9 @@
 #include "base/list.h"
 #include "base/log.h"
 #include "commands/protocol/channel.h"
-#include "commands/protocol/fallback.h"
-#include "commands/protocol/rerun.h"
-#include "commands/protocol/waste.h"
+#include "commands/policy/fallback.h"
+#include "commands/policy/rerun.h"
+#include "commands/policy/waste.h"
 #include "commands/input/columns.h"
 #include "commands/client/advice.h"
 #include "commands/client/copies.h"
@@ -90,7 +90,7 @@ struct command {
     bool is_kept;       /* its end is one that the cluster has kept */
     bool was_attached;  /* an earlier --attach has put its files in place */
     bool was_limited;   /* a host over a limit gave it back, and it has not run since */
-    bool is_probe;      /* see protocol/fallback.h */
+    bool is_probe;      /* see policy/fallback.h */
     /* It has ended, and waits: for its turn to be committed, or its failure for a trial. */
     bool is_held, is_early;
     fleet_end held;

@@ -115,16 +115,17 @@ void stopping_exit (void)
 
 /* ---- files on their way ----------------------------------------------------------------------- */
 
-static desk_progress progress_of (const struct run *in, const struct command *command)
+static coordinator_progress progress_of (const struct run *in, const struct command *command)
 {
-    return desk_progress_of (in->fleet ? fleet_desk (in->fleet) : NULL, command->serial);
+    return coordinator_progress_of (in->fleet ? fleet_coordinator (in->fleet) : NULL,
+                                    command->serial);
 }
 
-/* Return true if a remote host may have files of a command that would be committed. The desk may hear nothing of a
- * command in copy mode. With -j 1, a serial loop would not have started the later commands. A driver reports on its
+/* Return true if a remote host may have files of a command that would be committed. The coordinator may hear nothing of
+ * a command in copy mode. With -j 1, a serial loop would not have started the later commands. A driver reports on its
  * calls itself. */
 static bool has_files (const struct run *in, const struct command *command,
-                       const desk_progress *heard)
+                       const coordinator_progress *heard)
 {
     return !heard->is_in_place && (*heard->peer || command->snapshot) &&
            !in->settings.fleet.head.is_driven &&
@@ -132,7 +133,7 @@ static bool has_files (const struct run *in, const struct command *command,
 }
 
 static void describe (const struct run *in, const struct command *command,
-                      const desk_progress *heard, pxi_printer *to)
+                      const coordinator_progress *heard, pxi_printer *to)
 {
     char *line = run_line (in, &command->item, 1);
     pxi_print (to, "command %" PRIu64 " (%.200s)%s%s", command->item.number, line,
@@ -142,7 +143,7 @@ static void describe (const struct run *in, const struct command *command,
     free (line);
 }
 
-/* Update the list of the commands whose files have not arrived. Return true if the desk expects outputs. */
+/* Update the list of the commands whose files have not arrived. Return true if the coordinator expects outputs. */
 static bool list_pending (const struct run *in)
 {
     static char raw[LIST_SIZE];
@@ -155,7 +156,7 @@ static bool list_pending (const struct run *in)
     {
         if (!at->is_away)
             continue;
-        const desk_progress heard = progress_of (in, at);
+        const coordinator_progress heard = progress_of (in, at);
         expects |= heard.is_expected;
         if (!has_files (in, at, &heard))
             continue;
@@ -242,7 +243,7 @@ uint64_t stopping_due_ns (const struct run *in)
 void stopping_tell_discarded (struct run *in, const struct command *command, bool is_returned)
 {
     char line[PX_WHY_SIZE];
-    const desk_progress heard = progress_of (in, command);
+    const coordinator_progress heard = progress_of (in, command);
     if (in->order.stop != COMMAND_END_ALL || !has_files (in, command, &heard) ||
         (is_returned && !*heard.peer))
         return;

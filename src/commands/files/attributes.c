@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/xattr.h>
 
-#include "commands/protocol/permissions.h"
+#include "commands/policy/permissions.h"
 
 enum { NAMES_MAX = 1024, NFS4_PLAIN_MAX = 512 /* bytes; a plain ACL has at most six entries */ };
 enum { NFS4_INHERITS = 1 | 2 /* the flags of an entry that new files or directories get */ };

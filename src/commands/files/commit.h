@@ -7,7 +7,7 @@
 #include <limits.h>
 
 #include "commands/files/streams.h"
-#include "commands/protocol/reasons.h"
+#include "commands/policy/reasons.h"
 
 typedef enum commit_answer {
     COMMIT_DONE,

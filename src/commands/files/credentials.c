@@ -5,6 +5,7 @@
 
 #include "base/secrets.h"
 #include "commands/files/rules.h"
+#include "commands/template/shell.h"
 
 static bool matches (const char *const *patterns, const char *word)
 {

@@ -3,6 +3,7 @@
 #include <fts.h>
 
 #include "commands/files/commit/state.h"
+#include "commands/template/shell.h"
 
 enum {
     ADVISED_MAX = 4 /* paths */,

@@ -12,7 +12,7 @@
 #include "commands/files/clocks.h"
 #include "commands/files/rules.h"
 #include "commands/files/temporaries.h"
-#include "commands/protocol/system.h"
+#include "commands/host/system.h"
 
 enum { LINKS_MAX = 40 /* as in Linux */ };
 

@@ -13,7 +13,7 @@
 #include "commands/files/attributes.h"
 #include "commands/files/clocks.h"
 #include "commands/files/rules.h"
-#include "commands/protocol/permissions.h"
+#include "commands/policy/permissions.h"
 #include "core/limits.h"
 
 void facts_close (facts *of)

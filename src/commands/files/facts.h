@@ -7,7 +7,7 @@
 #include "commands/files/exports.h"
 #include "commands/files/recall.h"
 #include "commands/files/stamps.h"
-#include "commands/protocol/table.h"
+#include "commands/support/table.h"
 
 /* ---- the policy ------------------------------------------------------------------------------- */
 

@@ -9,7 +9,7 @@
 #include "base/assert.h"
 #include "base/print.h"
 #include "commands/files/rules.h"
-#include "commands/protocol/programs.h"
+#include "commands/host/programs.h"
 
 /* ---- questions -------------------------------------------------------------------------------- */
 

@@ -1,9 +1,9 @@
-/* The submitter's system software, which it lends to hosts that lack some of it (protocol/system.h). */
+/* The submitter's system software, which it lends to hosts that lack some of it (host/system.h). */
 #ifndef PXI_COMMANDS_FILES_LENDING_H
 #define PXI_COMMANDS_FILES_LENDING_H
 
 #include "commands/files/recall.h"
-#include "commands/protocol/system.h"
+#include "commands/host/system.h"
 
 typedef struct lender {
     const exports *command;

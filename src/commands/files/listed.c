@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "commands/files/lists.h"
 #include "commands/files/rules.h"
+#include "commands/template/shell.h"
 
 enum { SETTINGS_DEPTH_MAX = 4, SETTINGS_MAX = 1024 /* files that are searched for links */ };
 

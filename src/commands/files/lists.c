@@ -12,6 +12,7 @@
 #include "base/print.h"
 #include "base/text.h"
 #include "commands/files/rules.h"
+#include "commands/template/shell.h"
 
 #define SAVED_HEAD                                                                                 \
     "# Paths that remote commands of peerexec may use. Each line is read, write, cache, list or "  \

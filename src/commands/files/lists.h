@@ -7,7 +7,7 @@
 
 #include <peerexec/peer.h>
 
-#include "commands/protocol/shell.h"
+#include "commands/support/text.h"
 
 /* default-exports explains the kinds. */
 typedef enum list_kind {

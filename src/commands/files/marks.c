@@ -11,7 +11,7 @@
 #include "base/print.h"
 #include "cli/scratch.h"
 #include "commands/files/rules.h"
-#include "commands/protocol/programs.h"
+#include "commands/host/programs.h"
 
 /* Write the highest directory above a canonical one that is on the same device. */
 static void find_top (const char *directory, char top[PATH_MAX])

@@ -7,8 +7,9 @@
 
 #include "base/print.h"
 #include "commands/files/rules.h"
-#include "commands/protocol/paths.h"
-#include "commands/protocol/programs.h"
+#include "commands/host/paths.h"
+#include "commands/host/programs.h"
+#include "commands/template/shell.h"
 
 enum { SHELLS_MAX = 3 /* inside each other */, MATCHES_MAX = 4096 /* of one glob */ };
 

@@ -17,10 +17,11 @@
 #include "base/file.h"
 #include "base/print.h"
 #include "base/secrets.h"
-#include "commands/protocol/paths.h"
-#include "commands/protocol/programs.h"
+#include "commands/host/paths.h"
+#include "commands/host/programs.h"
 #include "cli/output.h"
 #include "cli/scratch.h"
+#include "commands/template/shell.h"
 
 enum { INTERPRETERS_MAX = 4 };
 

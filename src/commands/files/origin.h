@@ -7,8 +7,8 @@
 #include <stddef.h>
 
 #include "commands/protocol/place.h"
-#include "commands/protocol/shell.h"
-#include "commands/protocol/variables.h"
+#include "commands/support/text.h"
+#include "commands/host/variables.h"
 
 typedef struct origin_plan {
     const char *shared;       /* --shared: directory that all hosts have; NULL = none */

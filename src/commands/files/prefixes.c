@@ -9,7 +9,7 @@
 #include "base/file.h"
 #include "base/print.h"
 #include "commands/files/rules.h"
-#include "commands/protocol/programs.h"
+#include "commands/host/programs.h"
 
 enum { HEAD_SIZE = 256 /* for #!, as in Linux */, SETTINGS_MAX = 4 << 20, DEPTH_MAX = 6 };
 

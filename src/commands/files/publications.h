@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "commands/protocol/shell.h"
+#include "commands/support/text.h"
 
 /* Zeros: no attempt is known. */
 typedef struct publications {

@@ -12,6 +12,7 @@
 #include "base/print.h"
 #include "base/prng.h"
 #include "commands/files/rules.h"
+#include "commands/template/shell.h"
 #include "store/budget.h"
 
 enum { PATHS_MAX = 8192, RECENT_LOGS = 32, FILE_BYTES_MAX = 64 << 20, SAVED_MISSES_MAX = 256 };

@@ -3,8 +3,8 @@
 #define PXI_COMMANDS_FILES_RULES_H
 
 #include "commands/files/facts.h"
-#include "commands/protocol/paths.h"
-#include "commands/protocol/variables.h"
+#include "commands/host/paths.h"
+#include "commands/host/variables.h"
 
 enum {
     /* For a path and all below it. */

@@ -17,6 +17,7 @@
 #include "base/print.h"
 #include "base/secrets.h"
 #include "commands/files/commit.h"
+#include "commands/template/shell.h"
 #include "commands/files/rules.h"
 
 enum {

@@ -10,7 +10,7 @@
 #include <pthread.h>
 
 #include "commands/files/streams.h"
-#include "commands/protocol/table.h"
+#include "commands/support/table.h"
 
 /* Zeros: none. */
 typedef struct staging {

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "commands/files/rules.h"
-#include "commands/protocol/paths.h"
+#include "commands/host/paths.h"
 
 #define ANY_INODE UINT64_MAX /* during the commit that may create or replace a name */
 

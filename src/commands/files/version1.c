@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/print.h"
-#include "commands/protocol/table.h"
+#include "commands/support/table.h"
 
 /* A file that was written anew does not begin with so many old bytes by chance. */
 enum { PREFIX_SURE = 64 };

@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "commands/protocol/shell.h"
-#include "commands/protocol/template.h"
+#include "commands/support/text.h"
+#include "commands/template/template.h"
 
 #define BLANKS " \t\r\n"
 

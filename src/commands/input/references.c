@@ -7,8 +7,8 @@
 #include <strings.h>
 
 #include "base/print.h"
-#include "commands/protocol/shell.h"
-#include "commands/protocol/template.h"
+#include "commands/template/shell.h"
+#include "commands/template/template.h"
 
 enum { SHELLS_MAX = 4 }; /* levels of sh -c that are followed */
 

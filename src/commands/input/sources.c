@@ -21,7 +21,7 @@
 #include "commands/input/dialect.h"
 #include "commands/input/references.h"
 #include "commands/protocol/protocol.h"
-#include "commands/protocol/shell.h"
+#include "commands/template/shell.h"
 
 #define MARK "\xEF\xBB\xBF" /* the byte-order mark, in UTF-8 */
 enum {

@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "commands/input/columns.h"
-#include "commands/protocol/shell.h"
-#include "commands/protocol/template.h"
+#include "commands/template/shell.h"
+#include "commands/template/template.h"
 
 #define BREAKS " \t\n;&|<>()'\"`" /* between the words of a shell command */
 

@@ -5,7 +5,7 @@
 
 #include "base/print.h"
 #include "commands/migration/state.h"
-#include "commands/protocol/paths.h"
+#include "commands/host/paths.h"
 
 enum {
     BLOCKS_BEFORE_SHARED = 5, /* in the memo: its head, options, words, directory and names */

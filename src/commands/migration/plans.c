@@ -6,7 +6,8 @@
 
 /* All releases begin with the members up to `is_call`, except that 0.3.0 has another number in place of `nice`. */
 enum { COMMON_SIZE = 167 };
-static_assert (offsetof (command_plan, has_desk) == COMMON_SIZE, "list changed members below");
+static_assert (offsetof (command_plan, has_coordinator) == COMMON_SIZE,
+               "list changed members below");
 
 /* The offsets of a member in the plan of each release; 0 = it has none. Other members are 0 in a detached job. */
 typedef struct member {

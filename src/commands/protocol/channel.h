@@ -3,7 +3,7 @@
 #define PXI_COMMANDS_PROTOCOL_CHANNEL_H
 
 #include "commands/protocol/driver.h"
-#include "commands/protocol/shell.h"
+#include "commands/support/text.h"
 
 typedef struct channel {
     int fd;

@@ -2,7 +2,7 @@
 
 #include "base/assert.h"
 #include "base/number.h"
-#include "commands/protocol/describe.h"
+#include "commands/protocol/label.h"
 
 detached_head detached_head_of (const control_limits *limits, uint64_t n_commands,
                                 const char *result_magic)
@@ -36,8 +36,7 @@ void detached_write_start (text *to, const char *piece, size_t size, const detac
     asked.serial = start->serial;
     text_add (to, piece, sizeof head);
     if (start->label)
-        describe_label (to, start->label, piece + front,
-                        pxi_above (size - front, asked.files_size));
+        label_add (to, start->label, piece + front, pxi_above (size - front, asked.files_size));
     text_add (to, piece + sizeof head, head.notes_size);
     text_add (to, start->barred.size ? start->barred.bytes : "", start->barred.size);
     text_add (to, "\0\0\0\0\0\0\0", -to->size % 8);

@@ -13,9 +13,9 @@
 #include <assert.h>
 #include <string.h>
 
-#include "commands/protocol/control.h"
+#include "commands/protocol/control_limits.h"
 #include "commands/protocol/protocol.h"
-#include "commands/protocol/shell.h"
+#include "commands/support/text.h"
 
 #define DETACHED_NAME "peerexec commands "
 #define DETACHED_MAGIC DETACHED_NAME "2    \n"   /* 24 bytes */

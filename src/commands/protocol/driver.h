@@ -52,7 +52,7 @@ typedef struct driver_request {
 /* The function that a request calls. Strings follow, each with a NUL byte: its name, and the paths among its
  * arguments. */
 typedef struct driver_call {
-    uint32_t kind; /* requests with the same number need the same of a host (protocol/fallback.h) */
+    uint32_t kind; /* requests with the same number need the same of a host (policy/fallback.h) */
     uint32_t size; /* bytes of the strings */
 } driver_call;
 

@@ -13,7 +13,7 @@
 
 #include "base/descriptor.h"
 #include "base/file.h"
-#include "commands/protocol/shell.h"
+#include "commands/support/text.h"
 
 /* The number of processes is left out: it counts those of a user, who is another one on each host. */
 const int place_resources[PLACE_LIMITS] = {RLIMIT_AS,      RLIMIT_CPU,    RLIMIT_DATA, RLIMIT_FSIZE,

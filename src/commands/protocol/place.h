@@ -15,7 +15,7 @@
 
 #include <peerexec/peer.h>
 
-struct text; /* commands/protocol/shell.h */
+struct text; /* commands/support/text.h */
 
 enum { PLACE_LIMITS = 7, PLACE_GROUPS_MAX = 32 };
 extern const int place_resources[PLACE_LIMITS]; /* whose soft limits travel */

@@ -73,10 +73,10 @@ typedef struct command_plan {
     bool spares_host;      /* no peer on the host of peer-run runs commands, except its own */
     bool is_detached;      /* nobody is there to take files that travel by themselves */
     bool is_call;          /* commands/cc/call.h: the words are no template */
-    bool has_desk;     /* the submitter answers the questions of commands/protocol/questions.h */
-    bool has_fallback; /* a command that aborts can run on the submitter */
-    bool is_driven;    /* packets have the heads of commands/protocol/driven.h */
-    bool needs_gpu;    /* --gpu */
+    bool has_coordinator; /* the submitter answers the questions of commands/protocol/questions.h */
+    bool has_fallback;    /* a command that aborts can run on the submitter */
+    bool is_driven;       /* packets have the heads of commands/protocol/driven.h */
+    bool needs_gpu;       /* --gpu */
     char own_peer[PX_NAME_SIZE_MAX + 1]; /* with the slots of peer-run; "" = none */
     bool has_driver;                     /* --driver: each request has its own resources */
     bool guards_input;                   /* a command that reads standard input is aborted */
@@ -88,7 +88,7 @@ typedef struct command_plan {
     bool fixes_local_slots,
         fixes_remote_slots; /* -j: so many commands start there without pacing */
     uint32_t modes;         /* MODES_ flags of commands/protocol/modes.h */
-    uint32_t system;        /* the system_use that the options allow (commands/protocol/system.h) */
+    uint32_t system;        /* the system_use that the options allow (commands/host/system.h) */
     uint32_t if_different;  /* a system_difference */
     uint64_t run;           /* jobs with the same value share one fingerprint of each host */
     char machine[16];       /* the submitter's architecture, as uname () has it */
@@ -180,7 +180,7 @@ enum {
         1 << 9, /* it has not started in place, since one of its paths is not shared */
     RESULT_IS_OBSERVED = 1 << 24,  /* its host observes commands in copy mode, */
     RESULT_CANNOT_ASK = 1 << 25,   /* but this detached one cannot fetch files on demand */
-    RESULT_HOST_PAUSES = 1 << 12,  /* its fault is transient: see protocol/outage.h */
+    RESULT_HOST_PAUSES = 1 << 12,  /* its fault is transient: see policy/outage.h */
     RESULT_HAS_BORROWED = 1 << 13, /* the command had the submitter's system software */
     RESULT_HAS_USAGE = 1 << 20,    /* cpu_ms and peak_kib are set; stored results may lack them */
     RESULT_RAN_OUT = 1 << 21,      /* the kernel has killed it for memory, and not --job-memory */

@@ -1,4 +1,4 @@
-/* The questions that an attempt of a command asks the submitter through px_task_ask (). files/desk.h answers.
+/* The questions that an attempt of a command asks the submitter through px_task_ask (). files/coordinator.h answers.
  *
  * The library may run a command twice at once, and keeps the first result. But a run in place cannot be undone. So the
  * submitter decides which attempt counts: an attempt in place first claims its command, and every attempt hands in its

@@ -15,7 +15,7 @@
 
 #include "base/print.h"
 #include "base/prng.h"
-#include "commands/protocol/table.h"
+#include "commands/support/table.h"
 
 /* The path with a NUL byte follows, then the bytes. */
 typedef struct record_head {

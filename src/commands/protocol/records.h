@@ -10,8 +10,8 @@
 #include <stdint.h>
 #include <sys/stat.h>
 
-#include "commands/protocol/shell.h"
-#include "commands/protocol/table.h"
+#include "commands/support/text.h"
+#include "commands/support/table.h"
 
 enum {
     BLOCK_BYTES = 1 << 20, /* files are fetched and cached in blocks of this size */

@@ -13,7 +13,7 @@
 #include "base/digest.h"
 #include "base/print.h"
 #include "base/prng.h"
-#include "commands/protocol/fallback.h"
+#include "commands/policy/fallback.h"
 #include "commands/worker/misses.h"
 #include "commands/worker/outflow.h"
 #include "commands/worker/setup.h"
@@ -88,8 +88,8 @@ bool attempt_find_mounts (work *of)
     const command_plan *plan = of->plan;
     file_state seen[MOUNT_PLACES];
     record_reader reply;
-    if (!plan->has_desk || plan->is_call || plan->ignores_mounts || plan->modes == MODES_COPY ||
-        plan->isolates ||
+    if (!plan->has_coordinator || plan->is_call || plan->ignores_mounts ||
+        plan->modes == MODES_COPY || plan->isolates ||
         (!(plan->modes & MODES_SHARED) && geteuid () != of->place.from.host.user) ||
         !mounts_look (&of->place, seen))
         return true;
@@ -102,7 +102,7 @@ bool attempt_find_mounts (work *of)
 bool attempt_agree_on_mode (work *of, file_mode *mode)
 {
     record_reader reply = {0};
-    if (!of->plan->has_desk || of->plan->is_call)
+    if (!of->plan->has_coordinator || of->plan->is_call)
         return true;
     if (attempt_ask (of, QUESTION_MODE, &(uint8_t){(uint8_t)*mode}, 1, &reply) != REPLY_GO ||
         reply.at == reply.end)
@@ -113,7 +113,8 @@ bool attempt_agree_on_mode (work *of, file_mode *mode)
 
 bool attempt_has_twin (work *of)
 {
-    return of->plan->has_desk && attempt_ask (of, QUESTION_ALONE, NULL, 0, NULL) == REPLY_BACK;
+    return of->plan->has_coordinator &&
+           attempt_ask (of, QUESTION_ALONE, NULL, 0, NULL) == REPLY_BACK;
 }
 
 void attempt_tell_waiting (work *of, px_idle_cause cause, uint32_t n)
@@ -143,7 +144,7 @@ static bool enter_claims (work *of)
 
 reply_kind attempt_claim (work *of)
 {
-    if (!of->plan->has_desk)
+    if (!of->plan->has_coordinator)
         return REPLY_GO;
     if (!enter_claims (of)) {
         of->err = PX_ECANCELLED;
@@ -268,7 +269,7 @@ reply_kind attempt_open_root (work *of)
 
 bool attempt_can_ask (const work *of)
 {
-    return of->plan->has_desk && !of->plan->is_detached;
+    return of->plan->has_coordinator && !of->plan->is_detached;
 }
 
 bool attempt_is_observed (const work *of)
@@ -304,7 +305,7 @@ bool attempt_open_copy (work *of)
 
 bool attempt_has_heartbeats (const work *of)
 {
-    return of->plan->has_desk && !of->err;
+    return of->plan->has_coordinator && !of->err;
 }
 
 void attempt_send_heartbeats (work *by, const text *beats, record_reader *conflicts)
@@ -314,7 +315,7 @@ void attempt_send_heartbeats (work *by, const text *beats, record_reader *confli
 
 void attempt_announce_end (work *of)
 {
-    if (of->plan->has_desk && !of->plan->is_call && !of->err)
+    if (of->plan->has_coordinator && !of->plan->is_call && !of->err)
         attempt_ask (of, QUESTION_ENDED, NULL, 0, NULL);
 }
 
@@ -376,7 +377,7 @@ static bool is_direct (const work *of, size_t size)
 px_err attempt_finish (work *of, const void *results, size_t size, reply_kind *reply,
                        record_reader *written)
 {
-    bool asks = of->plan->has_desk && !of->plan->is_call && !is_direct (of, size);
+    bool asks = of->plan->has_coordinator && !of->plan->is_call && !is_direct (of, size);
     reply_kind found = asks ? attempt_ask (of, QUESTION_FINISH, results, size, written) : REPLY_GO;
     if (reply)
         *reply = found;

@@ -1,4 +1,4 @@
-/* Delays the start of commands and calls until this host has memory for them (protocol/pacing.h), and measures what
+/* Delays the start of commands and calls until this host has memory for them (policy/pacing.h), and measures what
  * they use. Without `learns` in the plan, every task starts at once, and nothing is measured. */
 #ifndef PXI_COMMANDS_WORKER_GATE_H
 #define PXI_COMMANDS_WORKER_GATE_H

@@ -22,6 +22,7 @@
 #include "base/print.h"
 #include "commands/worker/setup.h"
 #include "commands/worker/watch.h"
+#include "commands/template/shell.h"
 
 enum { SOCKET = STDERR_FILENO + 1 /* to the observer, in the child */ };
 

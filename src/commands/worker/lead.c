@@ -7,11 +7,12 @@
 
 #include <peerexec/peerexec.h>
 
+#include "commands/policy/control.h"
 #include "base/clock.h"
 #include "base/number.h"
-#include "commands/protocol/describe.h"
+#include "commands/policy/describe.h"
 #include "commands/protocol/detached.h"
-#include "commands/protocol/rerun.h"
+#include "commands/policy/rerun.h"
 #include "commands/worker/spooled.h"
 #include "commands/worker/work.h"
 

@@ -1,11 +1,11 @@
-/* Names that a command misses in this host's system software (protocol/system.h). The submitter is asked whether it has
+/* Names that a command misses in this host's system software (host/system.h). The submitter is asked whether it has
  * them. Its answers are kept for the run, since programs probe for the same optional files at each start. */
 #ifndef PXI_COMMANDS_WORKER_MISSES_H
 #define PXI_COMMANDS_WORKER_MISSES_H
 
 #include "commands/protocol/place.h"
 #include "commands/protocol/records.h"
-#include "commands/protocol/system.h"
+#include "commands/host/system.h"
 
 typedef struct misses {
     system_use use;

@@ -12,7 +12,8 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/print.h"
-#include "commands/protocol/programs.h"
+#include "commands/host/programs.h"
+#include "commands/template/shell.h"
 
 #define VALUE "\1"   /* stands for an expansion that the shell takes literally, */
 #define PATTERN "\2" /* and for one that it may take for a pattern */

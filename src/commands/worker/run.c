@@ -264,7 +264,7 @@ static px_err return_all (work *of, const int fds[2], int log)
     if (!result->fault)
         copy_note_warnings (of->copy, &of->note);
     result->note_size = (uint32_t)of->note.size;
-    bool is_inside = of->plan->is_detached || (of->plan->is_call && !of->plan->has_desk);
+    bool is_inside = of->plan->is_detached || (of->plan->is_call && !of->plan->has_coordinator);
     px_err err = make_result (of, &printed, is_inside ? UINT64_MAX : OUTPUTS_INSIDE_MAX, &bytes);
     if (err == PX_ETOOBIG && !is_inside)
         err = make_result (of, &printed, 0, &bytes);
@@ -594,7 +594,7 @@ static px_err run_in_turn (work *of, reservation *reserved)
     reply_kind claimed = *of->place.folder ? attempt_claim (of) : REPLY_GO;
     if (claimed != REPLY_GO)
         return claimed == REPLY_BACK ? return_unstarted (of, "") : attempt_leave (of);
-    if (of->plan->has_desk && is_unwanted (of))
+    if (of->plan->has_coordinator && is_unwanted (of))
         return return_unstarted (of, "");
     uint32_t number = of->plan->server ? 0 : reserve_number (reserved, of);
     of->result.slot = number ? number : of->result.slot;

@@ -18,6 +18,7 @@
 #include "base/print.h"
 #include "commands/cc/call.h"
 #include "commands/worker/attempt.h"
+#include "commands/policy/modes.h"
 #include "commands/worker/in_place.h"
 
 #define NO_ANSWER "peer-run did not answer that host's requests; check the network between them"

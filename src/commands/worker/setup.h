@@ -6,7 +6,7 @@
 #include <stdatomic.h>
 #include <sys/resource.h>
 
-#include "commands/protocol/outage.h"
+#include "commands/policy/outage.h"
 #include "commands/protocol/questions.h"
 #include "commands/worker/mounts.h"
 #include "commands/worker/work.h"

@@ -8,8 +8,8 @@
 
 #include "base/number.h"
 #include "base/print.h"
-#include "commands/protocol/paths.h"
-#include "commands/protocol/template.h"
+#include "commands/host/paths.h"
+#include "commands/template/template.h"
 #include "commands/worker/setup.h"
 
 const char *work_read_driven (const void *piece, size_t size, driven_task *head)

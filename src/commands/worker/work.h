@@ -5,13 +5,13 @@
 #include <peerexec/resources.h>
 
 #include "base/list.h"
-#include "commands/protocol/causes.h"
+#include "commands/policy/causes.h"
 #include "commands/protocol/driven.h"
-#include "commands/protocol/pacing.h"
+#include "commands/policy/pacing.h"
 #include "commands/protocol/place.h"
-#include "commands/protocol/programs.h"
+#include "commands/host/programs.h"
 #include "commands/protocol/protocol.h"
-#include "commands/protocol/variables.h"
+#include "commands/host/variables.h"
 #include "commands/worker/copy/copy.h"
 #include "commands/worker/drain.h"
 #include "commands/worker/root/root.h"

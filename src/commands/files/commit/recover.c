@@ -1,6 +1,7 @@
 /* Recovery: finish the commits whose redo records have no owner. Any time may have passed, so each step first checks
  * that its file is still the version that the commit meant. Recovery never destroys another version. */
 #include "commands/files/commit/state.h"
+#include "commands/template/shell.h"
 
 /* Print a message, in which each % stands for the next of two paths. `error` 0 = none follows. */
 static void note (const transaction *in, const char *message, const char *first, const char *second,

@@ -9,7 +9,7 @@
 #include "base/flush.h"
 #include "commands/files/attributes.h"
 #include "commands/files/commit/state.h"
-#include "commands/protocol/permissions.h"
+#include "commands/policy/permissions.h"
 
 #ifndef MADV_PAGEOUT /* before glibc 2.31; kernels before 5.4 refuse it */
 #define MADV_PAGEOUT 21

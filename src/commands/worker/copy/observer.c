@@ -13,7 +13,7 @@
 
 #include "base/descriptor.h"
 #include "base/print.h"
-#include "commands/protocol/outage.h"
+#include "commands/policy/outage.h"
 #include "commands/worker/copy/request.h"
 
 enum { SYNC_WAKE_UP = 1 };

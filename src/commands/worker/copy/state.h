@@ -20,10 +20,10 @@
 #include <string.h>
 
 #include "cli/scratch.h"
-#include "commands/protocol/paths.h"
-#include "commands/protocol/permissions.h"
+#include "commands/host/paths.h"
+#include "commands/policy/permissions.h"
 #include "commands/protocol/protocol.h"
-#include "commands/protocol/table.h"
+#include "commands/support/table.h"
 #include "commands/worker/copy/copy.h"
 #include "commands/worker/transaction.h"
 

@@ -13,8 +13,8 @@
 #include "base/file.h"
 #include "base/number.h"
 #include "base/print.h"
-#include "commands/protocol/outage.h"
-#include "commands/protocol/paths.h"
+#include "commands/policy/outage.h"
+#include "commands/host/paths.h"
 #include "commands/worker/root/state.h"
 
 enum { SERVED_MAX = 256 };

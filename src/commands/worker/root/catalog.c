@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/number.h"
 #include "base/print.h"
-#include "commands/protocol/paths.h"
+#include "commands/host/paths.h"
 #include "commands/worker/root/state.h"
 
 /* After so many round trips for names in one directory, its other names are requested, too. */

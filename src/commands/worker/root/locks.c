@@ -1,4 +1,4 @@
-/* File locks. The submitter takes those on its own files (files/tenants/locks.c), and takes them again for the commit.
+/* File locks. The submitter takes those on its own files (files/leases/locks.c), and takes them again for the commit.
  * Among the processes of one command, this host's kernel decides: each owner locks a descriptor of its own on the
  * node's scratch file.
  *
@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/number.h"
-#include "commands/protocol/locks.h"
+#include "commands/host/locks.h"
 #include "commands/worker/root/state.h"
 
 #define MS UINT64_C (1000000)

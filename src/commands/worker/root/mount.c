@@ -22,7 +22,7 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/print.h"
-#include "commands/protocol/causes.h"
+#include "commands/policy/causes.h"
 #include "commands/protocol/driven.h"
 #include "commands/protocol/protocol.h"
 #include "commands/worker/root/state.h"

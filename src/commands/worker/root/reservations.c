@@ -1,6 +1,6 @@
 /* New directories that other commands may want, too. `mkdir -p results` looks like a mkdir () that takes a lock or
  * claims a piece of work, for which only one command may succeed. So the submitter reserves the name for the first
- * attempt (files/tenants/reservations.c), and the others get EEXIST. */
+ * attempt (files/leases/reservations.c), and the others get EEXIST. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/print.h"
-#include "commands/protocol/outage.h"
+#include "commands/policy/outage.h"
 #include "commands/protocol/protocol.h"
 #include "commands/worker/misses.h"
 #include "commands/worker/root/state.h"

@@ -16,7 +16,7 @@
 
 #include "commands/protocol/place.h"
 #include "commands/protocol/records.h"
-#include "commands/protocol/system.h"
+#include "commands/host/system.h"
 #include "commands/worker/mounts.h"
 
 typedef struct vroot vroot;

@@ -42,8 +42,8 @@
 #include <limits.h>
 
 #include "base/list.h"
-#include "commands/protocol/permissions.h"
-#include "commands/protocol/table.h"
+#include "commands/policy/permissions.h"
+#include "commands/support/table.h"
 #include "commands/worker/misses.h"
 #include "commands/worker/root/root.h"
 #include "commands/worker/transaction.h"
