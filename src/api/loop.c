@@ -46,6 +46,7 @@ static void after_fork (void)
 
 static pxi_loop_hosts hosts_of (px_peer *peer)
 {
+    static const pxi_job_functions jobs = {px_job_submit, px_job_fd, px_job_wait, px_job_free};
     if (!peer)
         return (pxi_loop_hosts){.nests = pxi_nest_is_enabled ()};
     return (pxi_loop_hosts){.slots = pxi_agent_configuration (peer->agent)->slots,
@@ -53,6 +54,7 @@ static pxi_loop_hosts hosts_of (px_peer *peer)
                             .counts_all = peer->reports,
                             .module = pxi_registry_builtin (pxi_agent_registry (peer->agent)),
                             .peer = peer->sends_no_snapshot ? NULL : peer,
+                            .jobs = &jobs,
                             .agent = peer->agent,
                             .is_forced =
                                 peer->stays_free || peer->need || peer->want || peer->is_tried,

@@ -6,7 +6,7 @@ api_fault_src = files('fault.c') # also of peerd
 api_joining_src = files('joining.c') # also of the tools
 api_try_src = files('try.c') # also of peer-run
 api_up_src = files('up.c') # also of peer-run
-api_src = files('ask.c', 'async.c', 'attach.c', 'bundle.c', 'cache_file.c', 'cluster.c', 'console.c', 'file.c', 'fortran.c', 'job.c', 'kernel.c', 'last_peers.c', 'launcher.c', 'loop.c', 'loop_setup.c', 'main.c',
+api_src = files('ask.c', 'async.c', 'attach.c', 'bundle.c', 'cluster.c', 'console.c', 'file.c', 'fortran.c', 'job.c', 'kernel.c', 'last_peers.c', 'launcher.c', 'loop.c', 'loop_setup.c', 'main.c',
   'main_settings.c', 'outcome.c', 'peer.c', 'plugin.c', 'presence.c', 'demand.c', 'reload.c', 'run.c', 'start.c', 'talk.c', 'typed.c', 'tuning/costs.c', 'tuning/report.c',
   'tuning/tuning.c')
 api_src += files('removed_hosts.c')

@@ -2,7 +2,7 @@ exec_src = files('array.c', 'async.c', 'call.c', 'call_loop.c', 'order.c', 'orph
   'shuffle.c', 'steps.c', 'away.c', 'barrier.c', 'batch.c', 'best.c', 'branch.c', 'broadcast.c', 'chunks.c', 'convenience.c', 'cycle.c',
   'data.c', 'deque.c', 'elsewhere.c', 'fiber.c', 'file.c', 'guard.c', 'keep.c', 'lanes.c', 'nesting.c', 'overdue.c',
   'pool.c', 'port.c', 'prepare.c', 'proxy.c', 'question.c', 'range.c', 'read.c', 'resources.c', 'reuse.c', 'row.c', 'run.c', 'spawn.c', 'stack.c', 'stacks.c',
-  'starved.c', 'stock.c', 'talk.c', 'task.c', 'wait.c', 'watch.c')
+  'cache_file.c', 'starved.c', 'stock.c', 'talk.c', 'task.c', 'wait.c', 'watch.c')
 exec_src += files('kernel/c_version.c', 'kernel/call.c', 'kernel/code.c', 'kernel/messages.c', 'kernel/published.c',
   'kernel/request.c', 'kernel/staged.c', 'resident/buffers.c', 'resident/compare.c', 'resident/devices.c', 'resident/extents.c',
   'resident/batch.c', 'resident/launch.c', 'resident/lineage.c', 'resident/mirrors.c', 'resident/moves.c', 'resident/place.c',

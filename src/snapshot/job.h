@@ -10,7 +10,8 @@ struct pxi_master {
     pxi_agent *agent;
     pxi_capture *capture;
     pxi_answerer *answerer;
-    pthread_mutex_t waiting;   /* of the next field; held during px_job_wait () */
+    pthread_mutex_t waiting; /* of `job`; held while waiting for it */
+    const pxi_job_functions *jobs;
     px_job *job;               /* NULL = it could not be submitted, or has been ended */
     int started_fd;            /* an eventfd, written when the root starts */
     _Atomic uint32_t n_rounds; /* from pxi_master_open () to pxi_master_finish () */

@@ -11,6 +11,7 @@
 #include <peerexec/wait.h>
 
 #include "agent/spec.h"
+#include "base/assert.h"
 #include "base/clock.h"
 #include "base/compat.h"
 #include "base/descriptor.h"
@@ -30,7 +31,7 @@ static px_err await_job (pxi_master *master, uint64_t deadline_ns)
     px_outcome outcome = {.code = PX_ECANCELLED};
     pthread_mutex_lock (&master->waiting);
     const bool has_ended =
-        !master->job || px_job_wait (master->job, deadline_ns, &outcome) == PX_OK;
+        !master->job || master->jobs->wait (master->job, deadline_ns, &outcome) == PX_OK;
     pthread_mutex_unlock (&master->waiting);
     return !has_ended ? PX_OK : outcome.code == PX_OK ? PX_ECANCELLED : outcome.code;
 }
@@ -47,7 +48,7 @@ static void end_job (void *argument)
     pthread_mutex_unlock (&master->lock);
     await_job (master, PX_FOREVER);
     pthread_mutex_lock (&master->waiting);
-    px_job_free (&master->job);
+    master->jobs->free (&master->job);
     pthread_mutex_unlock (&master->waiting);
 }
 
@@ -97,6 +98,7 @@ static px_err submit (pxi_master *master, const pxi_call *call, char *why)
     const px_point_number rest = {PXI_SPEC_REST, PXI_SPEC_REST_ALWAYS};
     px_job_options options = PX_JOB_OPTIONS_INIT;
     char task[PX_TASK_NAME_SIZE];
+    PXI_ASSERT (master->jobs);
     if (!prepare (master, call))
         return pxi_fail (PX_ESYSTEM, why,
                          "cannot prepare to take snapshots of the program's memory: %s",
@@ -108,10 +110,11 @@ static px_err submit (pxi_master *master, const pxi_call *call, char *why)
     options.why = why;
     pxi_format (task, sizeof task, "%s.loops", call->hosts.module->name);
     pxi_levels_show (master->agent, call->loops->sites.levels);
-    const px_err err = px_job_submit (call->hosts.peer, task, NULL, 0, &options, &master->job);
+    const px_err err =
+        master->jobs->submit (call->hosts.peer, task, NULL, 0, &options, &master->job);
     if (err != PX_OK)
         return err;
-    px_job_fd (master->job, &events[1].fd);
+    master->jobs->fd (master->job, &events[1].fd);
     while (!events[0].revents && await_job (master, 0) == PX_OK)
         poll (events, 2, BAR_MS);
     return PX_OK;
@@ -128,8 +131,11 @@ static px_err join_master (pxi_round *round)
     }
     if (!(master = round->master = malloc (sizeof *master)))
         return pxi_fail (PX_ENOMEM, round->why, "%s", px_err_text (PX_ENOMEM));
-    *master = (pxi_master){
-        .process = getpid (), .agent = round->call->hosts.agent, .started_fd = -1, .n_rounds = 1};
+    *master = (pxi_master){.process = getpid (),
+                           .agent = round->call->hosts.agent,
+                           .jobs = round->call->hosts.jobs,
+                           .started_fd = -1,
+                           .n_rounds = 1};
     pthread_mutex_init (&master->lock, NULL);
     pthread_mutex_init (&master->waiting, NULL);
     PXI_LISTS_INIT (&master->rounds, &master->repeats);

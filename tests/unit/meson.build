@@ -143,7 +143,7 @@ python = find_program('python3')
 # ---- structure and documents ----
 # They read sources and objects. Sanitizers add symbols to objects.
 if get_option('b_sanitize') == 'none'
-  foreach name, depends : {'structure': [peerexec_shared] + library_layers, 'documents': []}
+  foreach name, depends : {'structure': [peerexec_shared, sim_lib, px_device] + shown_tools, 'documents': []}
     test(name, python, protocol: 'tap', suite: ['unit', 'computing'], timeout: 120, depends: depends,
       args: [files(name + '.py'), meson.project_source_root(), meson.project_build_root()])
   endforeach

@@ -1,11 +1,13 @@
 """Structure of the project, as rules that a machine can hold:
-layers include downwards only, the core does no I/O, the library shows exactly what PX_API marks and
+layers include and link downwards only, the core does no I/O, the library shows exactly what PX_API marks and
 keeps no mutable globals, and every public function says who may call it and since when.
 
     structure.py SOURCE_ROOT BUILD_ROOT      writes TAP"""
 
+import collections
 import graphlib
 import hashlib
+import json
 import pathlib
 import re
 import subprocess
@@ -236,6 +238,31 @@ def plain(name):
     name = name.split('@')[0]
     match = FORTIFIED.match(name)
     return match[1] if match else name
+
+
+def layer_of(name):
+    """Return the layer of a file, given by its path below src/. Each part of commands/ is a layer."""
+    return '/'.join(name.parts[:2 if name.parts[0] == 'commands' else 1])
+
+
+def layers_link_downwards(project):
+    """A public header or an extern declaration reaches a higher layer without an include that names that layer."""
+    root, files = project.source / 'src', {}
+    for entry in json.loads(read(project.build / 'compile_commands.json')):
+        path, built = ((project.build / entry[key]).resolve() for key in ('file', 'output'))
+        if path.is_relative_to(root) and entry['output'].startswith(('src/', 'tools/')) and built.exists():
+            files[str(built)] = path.relative_to(root)
+    owners, uses = collections.defaultdict(set), set()
+    for line in run('nm', '-A', '--portability', '--extern-only', *files).splitlines():
+        built, name, kind = re.match(r'(.*): (\S+) (\S)', line).groups()
+        if kind in 'Uvw':
+            uses.add((files[built], name))
+        else:
+            owners[name].add(layer_of(files[built]))
+    allowed = MAY_INCLUDE | PROGRAMS_MAY_INCLUDE
+    for file, name in sorted(uses):
+        if name in owners and owners[name].isdisjoint(allowed[layer_of(file)]):
+            yield 'src/%s: %s may not use %s of %s' % (file, layer_of(file), name, min(owners[name]))
 
 
 def core_needs_only_memory_and_computing(project):
@@ -493,7 +520,7 @@ def polling_has_a_documented_reason(project):
 
 CHECKS = [
     layers_include_downwards, layers_of_programs_include_downwards, the_client_of_commands_has_no_cycle,
-    polling_has_a_documented_reason, threads_start_detached,
+    layers_link_downwards, polling_has_a_documented_reason, threads_start_detached,
     rivals_know_nothing_of_the_core, core_includes_only_what_computes,
     public_headers_include_only_each_other, examples_use_the_public_interface_only,
     public_functions_say_who_may_call_them, public_headers_are_short, the_version_is_the_same_everywhere,
