@@ -1,27 +1,17 @@
-/* Likeness is the number of letters to add, drop, change or swap with the next one (optimal string alignment), each
- * letter as good in capitals: that is what a slip of the finger costs. */
+/* Lists of names: searching them, and ranking them by their edit distance from a misspelled name. */
 #include "base/names.h"
 
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 
-enum { LENGTH_MAX = 63, LISTED_MAX = 16 }; /* letters that count; names in a sentence */
+#include "base/spelling.h"
 
-/* tolower () depends on the locale: in a Turkish one, I and i are different letters. */
-static char small (char letter)
-{
-    return letter >= 'A' && letter <= 'Z' ? (char)(letter - 'A' + 'a') : letter;
-}
-
-static bool same_letter (char a, char b)
-{
-    return small (a) == small (b);
-}
+enum { LISTED_MAX = 16 }; /* names in a sentence */
 
 static bool begins_with (const char *text, const char *part)
 {
-    while (*part && same_letter (*text, *part))
+    while (*part && pxi_spelling_lower (*text) == pxi_spelling_lower (*part))
         text++, part++;
     return !*part;
 }
@@ -49,38 +39,9 @@ uint32_t pxi_names_count (const char *const *names)
     return n;
 }
 
-static uint32_t smaller (uint32_t a, uint32_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint32_t distance (const char *a, const char *b)
-{
-    uint32_t rows[3][LENGTH_MAX + 1];
-    uint32_t *before = rows[0], *last = rows[1], *row = rows[2];
-    size_t a_length = strnlen (a, LENGTH_MAX), b_length = strnlen (b, LENGTH_MAX);
-    for (uint32_t j = 0; j <= b_length; j++)
-        before[j] = last[j] = j;
-    for (uint32_t i = 1; i <= a_length; i++) {
-        row[0] = i;
-        for (uint32_t j = 1; j <= b_length; j++) {
-            row[j] = smaller (smaller (last[j], row[j - 1]) + 1,
-                              last[j - 1] + !same_letter (a[i - 1], b[j - 1]));
-            if (i > 1 && j > 1 && same_letter (a[i - 1], b[j - 2]) &&
-                same_letter (a[i - 2], b[j - 1]))
-                row[j] = smaller (row[j], before[j - 2] + 1);
-        }
-        uint32_t *free_row = before;
-        before = last;
-        last = row;
-        row = free_row;
-    }
-    return last[b_length];
-}
-
 typedef struct likely_name {
     const char *name;
-    uint32_t distance;
+    size_t distance;
 } likely_name;
 
 /* Among as many as are listed; of equals the first one stays first. */
@@ -104,7 +65,9 @@ void pxi_names_list (const char *wanted, const char *const *names, uint32_t n_na
     uint32_t n = 0;
     size_t used = 0;
     for (uint32_t i = 0; i < n_names; i++)
-        n = insert (likely, n, (likely_name){names[i], distance (wanted, names[i])});
+        n = insert (
+            likely, n,
+            (likely_name){names[i], pxi_spelling_edits (wanted, strlen (wanted), names[i])});
     text[0] = '\0';
     for (uint32_t i = 0; i < n_names; i++) {
         bool fits = i < n && used + strlen (likely[i].name) + sizeof ", , ..." <= text_size;

@@ -1,40 +1,45 @@
 /* A name is close to a word if few edits separate them, or if one begins or ends the other. */
 #include "base/spelling.h"
 
-#include <ctype.h>
 #include <stdint.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "base/print.h"
 
-enum { WORD_SIZE_MAX = 40, PART_MIN = 3 /* letters of a name that suggest the whole */ };
+enum { WORD_SIZE_MAX = 63, PART_MIN = 3 /* letters of a name that suggest the whole */ };
+
+char pxi_spelling_lower (char letter)
+{
+    return letter >= 'A' && letter <= 'Z' ? (char)(letter - 'A' + 'a') : letter;
+}
 
 static bool is_same (char typed, char known)
 {
-    return tolower ((unsigned char)typed) == known || (typed == '_' && known == '-');
+    return pxi_spelling_lower (typed) == pxi_spelling_lower (known) ||
+           (typed == '_' && known == '-');
 }
 
-static size_t smaller (size_t a, size_t b)
+/* This is the optimal string alignment distance. */
+size_t pxi_spelling_edits (const char *typed, size_t typed_size, const char *name)
 {
-    return a < b ? a : b;
-}
-
-/* Return the number of insertions, deletions, substitutions and swaps of neighbours that turn `a` into `b`. */
-static size_t edit_distance (const char *a, size_t n_a, const char *b, size_t n_b)
-{
-    uint8_t edits[WORD_SIZE_MAX + 1][WORD_SIZE_MAX + 1] = {{0}};
-    for (size_t i = 0; i <= n_a; i++) {
-        for (size_t j = 0; j <= n_b; j++) {
+    const size_t n_typed = pxi_min (typed_size, WORD_SIZE_MAX),
+                 n_name = strnlen (name, WORD_SIZE_MAX);
+    uint8_t rows[3][WORD_SIZE_MAX + 1] = {};
+    for (size_t i = 0; i <= n_typed; i++) {
+        uint8_t *row = rows[i % 3], *last = rows[(i + 2) % 3], *before = rows[(i + 1) % 3];
+        for (size_t j = 0; j <= n_name; j++) {
             size_t least = i + j;
             if (i && j)
-                least = smaller (smaller (edits[i - 1][j], edits[i][j - 1]) + 1,
-                                 (size_t)edits[i - 1][j - 1] + !is_same (a[i - 1], b[j - 1]));
-            if (i > 1 && j > 1 && is_same (a[i - 1], b[j - 2]) && is_same (a[i - 2], b[j - 1]))
-                least = smaller (least, (size_t)edits[i - 2][j - 2] + 1);
-            edits[i][j] = (uint8_t)least;
+                least = pxi_min (pxi_min (last[j], row[j - 1]) + 1,
+                                 (size_t)last[j - 1] + !is_same (typed[i - 1], name[j - 1]));
+            if (i > 1 && j > 1 && is_same (typed[i - 1], name[j - 2]) &&
+                is_same (typed[i - 2], name[j - 1]))
+                least = pxi_min (least, (size_t)before[j - 2] + 1);
+            row[j] = (uint8_t)least;
         }
     }
-    return edits[n_a][n_b];
+    return rows[n_typed % 3][n_name];
 }
 
 /* Return true if `part` is the first or last hyphenated part of `whole`, as key is of key-file. */
@@ -53,7 +58,7 @@ static size_t distance_of (const char *typed, const char *name)
     const size_t n_typed = strcspn (typed, "="), n_name = strlen (name);
     if (n_typed > WORD_SIZE_MAX || n_name > WORD_SIZE_MAX)
         return SIZE_MAX;
-    const size_t edits = edit_distance (typed, n_typed, name, n_name);
+    const size_t edits = pxi_spelling_edits (typed, n_typed, name);
     if (!edits)
         return 0;
     if (n_typed < PART_MIN)

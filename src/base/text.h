@@ -8,7 +8,6 @@
 
 #include <stdbool.h>
 #include <stddef.h>
-#include <stdint.h>
 
 #include <peerexec/error.h>
 
@@ -18,42 +17,23 @@ typedef struct pxi_text {
     size_t size; /* without that NUL */
 } pxi_text;
 
+enum { PXI_UTF8_MARK_SIZE = 3 };
+
+#define PXI_UTF16_INVALID                                                                          \
+    "invalid UTF-16, although the file starts with a UTF-16 byte order mark: save it as UTF-8"
+/* The argument is the error of iconv_open (). */
+#define PXI_UTF16_UNSUPPORTED "the C library cannot convert UTF-16 (%s): save the file as UTF-8"
+
+/* Return whether the bytes begin with a UTF-16 byte order mark. */
+bool pxi_text_is_utf16 (const char *bytes, size_t size);
+/* Return the size of the UTF-8 byte order mark that the bytes begin with; 0 = there is none. */
+size_t pxi_text_mark_size (const char *bytes, size_t size);
+
 /* Read a whole file, of at most `size_max` bytes. `why` (as for pxi_fail ()) has the cause and, where there is one,
  * the line, but not the path.
  * PX_ESYSTEM it cannot be read; PX_ECONFIG a directory, too large, no text; PX_ENOMEM. */
 px_err pxi_text_read (const char *path, size_t size_max, pxi_text *text, char *why);
 /* Also wipes the bytes: they may be a key. */
 void pxi_text_free (pxi_text *text);
-
-/* ---- values in files that CZMQ could have written (ZPL) --------------------------------------- */
-
-/* A section at the beginning of a line, and below it, indented, lines "name = value", with or without quotes. For the
- * library, which cannot use CZMQ. */
-typedef struct pxi_zpl {
-    const char *at; /* the next line. Set it to the text of pxi_text_read () */
-    bool inside;    /* the section that was asked for */
-    bool one;       /* only this section */
-    uint32_t line;  /* the number of lines read so far */
-} pxi_zpl;
-
-/* The parts of a line. They point into the text. */
-typedef struct pxi_zpl_line {
-    const char *name,
-        *value; /* value: without its quotes; NULL = the line has no '=' after its name */
-    size_t name_size, value_size;
-    bool is_indented;
-    bool has_rest; /* further text follows, which is not a comment */
-} pxi_zpl_line;
-
-/* Read the next line that is neither empty nor a comment. False = the text has ended. */
-bool pxi_zpl_read_line (pxi_zpl *zpl, pxi_zpl_line *line);
-bool pxi_zpl_has_name (const pxi_zpl_line *line, const char *name);
-
-/* Go to the next section of this name, to which pxi_zpl_next () keeps from then on. Return the number of its line;
- * 0 = there is none. */
-uint32_t pxi_zpl_section (pxi_zpl *zpl, const char *section);
-
-/* Find the next value of this name. Ask for one section only with one pxi_zpl. A value that does not fit is cut. */
-bool pxi_zpl_next (pxi_zpl *zpl, const char *section, const char *name, char *value, size_t size);
 
 #endif

@@ -19,11 +19,11 @@
 
 #include "base/error.h"
 #include "base/file.h"
+#include "base/text.h"
 #include "device/source.h"
 #include "device/tokens.h"
 
 enum { FILES_MAX = 4096, BYTES_MAX = 32 << 20, EXPANSIONS_MAX = 256 };
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define SPACES " \t\r\n"
 
 typedef struct source_file {
@@ -48,11 +48,9 @@ typedef struct packing {
 
 static px_err add_text (packing *all, source_file file)
 {
-    const size_t mark = strlen (BYTE_ORDER_MARK);
-    if (file.size >= mark && memcmp (file.text, BYTE_ORDER_MARK, mark) == 0) {
-        file.text += mark;
-        file.size -= mark;
-    }
+    const size_t mark = pxi_text_mark_size (file.text, file.size);
+    file.text += mark;
+    file.size -= mark;
     file.first_token = all->tokens.n;
     pxi_tokens_add_source (&all->tokens, file.text, file.size);
     file.end_token = all->tokens.n;

@@ -22,18 +22,21 @@ bool pxi_elf_read (const pxi_elf *file, uint64_t offset, void *to, size_t size)
     return pxi_file_read_at (file->fd, to, size, (off_t)offset) == (ssize_t)size;
 }
 
-bool pxi_elf_open (const char *path, pxi_elf *file)
+bool pxi_elf_read_header (pxi_elf *file)
 {
     struct stat status;
+    file->size = fstat (file->fd, &status) == 0 ? (uint64_t)status.st_size : 0;
+    return file->size && pxi_elf_read (file, 0, &file->header, sizeof file->header) &&
+           memcmp (file->header.e_ident, ELFMAG, SELFMAG) == 0;
+}
+
+bool pxi_elf_open (const char *path, pxi_elf *file)
+{
     *file = (pxi_elf){.fd = open (path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)};
     if (file->fd < 0)
         return false;
-    if (fstat (file->fd, &status) == 0 && status.st_size > 0 &&
-        pxi_elf_read (file, 0, &file->header, sizeof file->header) &&
-        memcmp (file->header.e_ident, ELFMAG, SELFMAG) == 0) {
-        file->size = (uint64_t)status.st_size;
+    if (pxi_elf_read_header (file))
         return true;
-    }
     pxi_elf_close (file);
     return false;
 }
@@ -62,7 +65,7 @@ bool pxi_elf_is_like (const pxi_elf *file, const pxi_elf *other)
 
 /* ---- functions -------------------------------------------------------------------------------- */
 
-static bool read_section (const pxi_elf *file, uint64_t index, ElfW (Shdr) * section)
+bool pxi_elf_section (const pxi_elf *file, uint64_t index, ElfW (Shdr) * section)
 {
     uint64_t offset = file->header.e_shoff + index * sizeof *section;
     return index < file->header.e_shnum && file->header.e_shentsize == sizeof *section &&
@@ -87,7 +90,7 @@ static bool find_in_table (const pxi_elf *file, const ElfW (Shdr) * table, pxi_e
 {
     ElfW (Shdr) names;
     ElfW (Sym) symbols[SYMBOLS_AT_ONCE];
-    if (!read_section (file, table->sh_link, &names) ||
+    if (!pxi_elf_section (file, table->sh_link, &names) ||
         !pxi_elf_has (file, table->sh_offset, table->sh_size))
         return false;
     uint64_t n_left = table->sh_size / sizeof *symbols;
@@ -110,7 +113,7 @@ bool pxi_elf_each_symbol (const pxi_elf *file, uint32_t type, pxi_elf_symbol_fn 
 {
     ElfW (Shdr) section;
     bool found = false;
-    for (uint64_t i = 0; !found && read_section (file, i, &section); i++)
+    for (uint64_t i = 0; !found && pxi_elf_section (file, i, &section); i++)
         found = section.sh_type == type && find_in_table (file, &section, take, context);
     return found;
 }
@@ -162,9 +165,9 @@ bool pxi_elf_table_read (const pxi_elf *file, uint32_t type, pxi_elf_table *tabl
     ElfW (Shdr) entries, texts;
     uint64_t i = 0;
     *table = (pxi_elf_table){0};
-    while (read_section (file, i, &entries) && entries.sh_type != type)
+    while (pxi_elf_section (file, i, &entries) && entries.sh_type != type)
         i++;
-    if (!read_section (file, i, &entries) || !read_section (file, entries.sh_link, &texts) ||
+    if (!pxi_elf_section (file, i, &entries) || !pxi_elf_section (file, entries.sh_link, &texts) ||
         !pxi_elf_has (file, entries.sh_offset, entries.sh_size) ||
         !pxi_elf_has (file, texts.sh_offset, texts.sh_size))
         return true;
@@ -195,16 +198,42 @@ void pxi_elf_table_fini (pxi_elf_table *table)
 
 enum { ENTRIES_MAX = 1000 }; /* of a dynamic section: linkers write about thirty */
 
+bool pxi_elf_segment (const pxi_elf *file, uint64_t index, ElfW (Phdr) * segment)
+{
+    Elf32_Phdr narrow;
+    if (file->header.e_ident[EI_CLASS] != ELFCLASS32)
+        return index < file->header.e_phnum && file->header.e_phentsize == sizeof *segment &&
+               pxi_elf_read (file, file->header.e_phoff + index * sizeof *segment, segment,
+                             sizeof *segment);
+    if (index >= file->narrow.e_phnum ||
+        !pxi_elf_read (file, file->narrow.e_phoff + index * sizeof narrow, &narrow, sizeof narrow))
+        return false;
+    *segment = (ElfW (Phdr)){.p_type = narrow.p_type,
+                             .p_flags = narrow.p_flags,
+                             .p_offset = narrow.p_offset,
+                             .p_vaddr = narrow.p_vaddr,
+                             .p_paddr = narrow.p_paddr,
+                             .p_filesz = narrow.p_filesz,
+                             .p_memsz = narrow.p_memsz,
+                             .p_align = narrow.p_align};
+    return true;
+}
+
 /* Find the first segment of this type that lies in the file. */
 static bool find_part (const pxi_elf *file, uint32_t type, ElfW (Phdr) * part)
 {
-    for (uint32_t i = 0; i < file->header.e_phnum; i++) {
-        if (!pxi_elf_read (file, file->header.e_phoff + i * sizeof *part, part, sizeof *part))
-            return false;
+    for (uint64_t i = 0; pxi_elf_segment (file, i, part); i++) {
         if (part->p_type == type)
             return pxi_elf_has (file, part->p_offset, part->p_filesz);
     }
     return false;
+}
+
+bool pxi_elf_loader (const pxi_elf *file, char *path, size_t size)
+{
+    ElfW (Phdr) part;
+    return find_part (file, PT_INTERP, &part) && part.p_filesz > 1 && part.p_filesz <= size &&
+           pxi_elf_read (file, part.p_offset, path, part.p_filesz) && !path[part.p_filesz - 1];
 }
 
 /* For those that are linked statically: they name no interpreter. */

@@ -10,7 +10,10 @@
 typedef struct pxi_elf {
     int fd;
     uint64_t size;
-    ElfW (Ehdr) header;
+    union {
+        ElfW (Ehdr) header;
+        Elf32_Ehdr narrow; /* the same bytes, for a 32-bit file on a 64-bit host */
+    };
 } pxi_elf;
 
 /* An entry of a symbol table. */
@@ -25,9 +28,17 @@ typedef bool pxi_elf_symbol_fn (const pxi_elf_symbol *entry, void *context);
 /* Open a file and read its header. False: it is no ELF file. */
 bool pxi_elf_open (const char *path, pxi_elf *file);
 void pxi_elf_close (pxi_elf *file);
+/* Read the size and the header of a file whose `fd` the caller has set. False: it is no ELF file. */
+bool pxi_elf_read_header (pxi_elf *file);
 bool pxi_elf_has (const pxi_elf *file, uint64_t offset, uint64_t size);
 /* Read `size` bytes. False: they are not all there. */
 bool pxi_elf_read (const pxi_elf *file, uint64_t offset, void *to, size_t size);
+/* Read an entry of the program header table, also of a 32-bit file. False: there is no such entry. */
+bool pxi_elf_segment (const pxi_elf *file, uint64_t index, ElfW (Phdr) * segment);
+/* Read an entry of the section header table. False: there is no such entry. */
+bool pxi_elf_section (const pxi_elf *file, uint64_t index, ElfW (Shdr) * section);
+/* Write the path of the dynamic loader that a program names. False: it names none, or the path does not fit. */
+bool pxi_elf_loader (const pxi_elf *file, char *path, size_t size);
 /* Whether it is for processors like the one that this code was compiled for. */
 bool pxi_elf_is_for_us (const pxi_elf *file);
 /* Whether both are for the same kind of processor. */

@@ -36,7 +36,7 @@ static bool is_whole (const pxi_elf *file)
         !pxi_elf_has (file, header->e_shoff, (uint64_t)header->e_shnum * header->e_shentsize))
         return false;
     for (uint32_t i = 0; i < header->e_phnum; i++) {
-        if (!pxi_elf_read (file, header->e_phoff + i * sizeof part, &part, sizeof part) ||
+        if (!pxi_elf_segment (file, i, &part) ||
             (part.p_type == PT_LOAD && !pxi_elf_has (file, part.p_offset, part.p_filesz)))
             return false;
     }
@@ -49,14 +49,12 @@ static px_err check_file (pxi_elf *file, const char *path, char *why)
     if (fstat (file->fd, &status) != 0)
         return pxi_fail (PX_ENOMODULE, why, "cannot open the module %s: %s", path,
                          strerror (errno));
-    file->size = status.st_size > 0 ? (uint64_t)status.st_size : 0;
     const char *fault = NULL;
     if (S_ISDIR (status.st_mode))
         fault = "it is a directory";
-    else if (!S_ISREG (status.st_mode) || !file->size)
+    else if (!S_ISREG (status.st_mode) || !status.st_size)
         fault = S_ISREG (status.st_mode) ? "it is empty" : "it is not a regular file";
-    else if (!pxi_elf_read (file, 0, &file->header, sizeof file->header) ||
-             memcmp (file->header.e_ident, ELFMAG, SELFMAG) != 0)
+    else if (!pxi_elf_read_header (file))
         fault = "build one with cc -shared -fPIC";
     else
         fault = fault_of_header (file);

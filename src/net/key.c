@@ -31,6 +31,7 @@
 #include "base/print.h"
 #include "base/secrets.h"
 #include "base/text.h"
+#include "base/zpl.h"
 
 enum { TEXT_LENGTH = PXI_KEY_TEXT_SIZE - 1 };
 

@@ -21,6 +21,7 @@
 #include "base/names.h"
 #include "base/print.h"
 #include "base/text.h"
+#include "base/zpl.h"
 #include "core/limits.h"
 #include "net/key.h"
 #include "net/socket.h"

@@ -11,7 +11,9 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/names.h"
 #include "base/print.h"
+#include "base/zpl.h"
 
 enum { VERSION = 1, INDENT = 4, LINE_SIZE_MAX = 1023, N_KEYS_MAX = 32 };
 
@@ -116,32 +118,6 @@ typedef struct profile_reader {
 static px_err fail_here (const profile_reader *reader, const char *what, const char *why)
 {
     return pxi_fail (PX_ECONFIG, reader->why, "line %u: %s: %s", reader->line, what, why);
-}
-
-static char *trim (char *text)
-{
-    while (isspace ((unsigned char)*text))
-        text++;
-    size_t length = strlen (text);
-    while (length && isspace ((unsigned char)text[length - 1]))
-        text[--length] = 0;
-    return text;
-}
-
-/* Quoted, or up to a comment. NULL: a quote without its end, or something after it. */
-static char *take_value (char *text)
-{
-    text = trim (text);
-    if (*text != '"' && *text != '\'') {
-        text[strcspn (text, "#")] = 0;
-        return trim (text);
-    }
-    char *end = strchr (text + 1, *text);
-    if (!end)
-        return NULL;
-    *end = 0;
-    char *rest = trim (end + 1);
-    return *rest && *rest != '#' ? NULL : text + 1;
 }
 
 static px_err set_number (profile_reader *reader, const key_entry *key, const char *value)
@@ -274,30 +250,27 @@ static px_err begin_section (profile_reader *reader, const char *name)
                             "the profile has too many sections with this name: remove some");
 }
 
-static px_err take_line (profile_reader *reader, char *line)
+static px_err take_line (profile_reader *reader, char *text)
 {
-    size_t indent = strspn (line, " ");
-    char *text = trim (line);
-    if (reader->section == SECTION_CLUSTER &&
-        !strncmp (text, HOSTS_COMMENT, strlen (HOSTS_COMMENT)))
-        reader->profile->cluster.hosts = strtoull (text + strlen (HOSTS_COMMENT), NULL, 16);
-    if (!*text || *text == '#')
+    const pxi_zpl_line line = pxi_zpl_split (text, PXI_ZPL_PHRASES);
+    const size_t indent = strspn (text, " ");
+    const char *name = line.name;
+    if (reader->section == SECTION_CLUSTER && pxi_name_begins (name, HOSTS_COMMENT))
+        reader->profile->cluster.hosts = strtoull (name + strlen (HOSTS_COMMENT), NULL, 16);
+    if (line.is_empty)
         return PX_OK;
-    char *equals = strchr (text, '=');
-    char *hash = strchr (text, '#');
-    if (!equals || (hash && hash < equals)) {
-        text[strcspn (text, "#")] = 0;
-        return indent ? fail_here (reader, trim (text), "expected key = value")
-                      : begin_section (reader, trim (text));
-    }
-    *equals = 0;
-    char *name = trim (text), *value = take_value (equals + 1);
+    text[name + line.name_size - text] = '\0';
+    if (!line.value)
+        return indent ? fail_here (reader, name, "expected key = value")
+                      : begin_section (reader, name);
     if (indent != (reader->section ? INDENT : 0))
         return fail_here (reader, name,
                           reader->section ? "the keys of a section must be indented by 4 spaces"
                                           : "this key is indented, but no section has begun");
-    return value ? set_key (reader, name, value)
-                 : fail_here (reader, name, "a quote is not closed");
+    if (line.is_unclosed || line.has_rest)
+        return fail_here (reader, name, "a quote is not closed");
+    text[line.value + line.value_size - text] = '\0';
+    return set_key (reader, name, line.value);
 }
 
 static px_err check_whole (profile_reader *reader)

@@ -1,9 +1,7 @@
 /* Profiles: what a program's branch numbers came out as on a cluster, as text that people read and edit.
  *
- * A file is ZPL, the format of CZMQ's zconfig (rfc.zeromq.org/spec/4): "key = value" lines, sections indented by four
- * spaces. It is read by code of its own because zconfig takes typos, duplicates and garbage, knows no lines, and
- * brings CZMQ's signal handlers into the program that embeds the library. Whatever is not understood is an error with
- * its line. No globals; any thread. */
+ * A file is ZPL (base/zpl.h), with sections indented by four spaces. Whatever is not understood is an error with its
+ * line. No globals; any thread. */
 #ifndef PXI_STORE_PROFILE_H
 #define PXI_STORE_PROFILE_H
 

@@ -12,6 +12,7 @@
 #include "base/print.h"
 #include "base/spelling.h"
 #include "base/text.h"
+#include "base/zpl.h"
 #include "net/key.h"
 #include "net/transport.h"
 #include "store/cluster.h"

@@ -1,4 +1,4 @@
-/* A line is "key = value", as in files that CZMQ could have written (ZPL), but without sections. */
+/* A line is "key = value": ZPL (base/zpl.h) without sections. */
 #include "common/config.h"
 
 #include <ctype.h>
@@ -9,7 +9,9 @@
 #include <peerexec/peer.h>
 
 #include "base/names.h"
+#include "base/print.h"
 #include "base/text.h"
+#include "base/zpl.h"
 #include "cli/hints.h"
 
 enum { LINE_MAX_SIZE = 1024, FILE_SIZE_MAX = 1 << 20 };
@@ -20,10 +22,9 @@ struct config_text {
 };
 
 /* NULL: out of memory. */
-static const char *keep (config_texts *texts, const char *text)
+static const char *keep (config_texts *texts, const char *text, size_t size)
 {
-    size_t size = strlen (text) + 1;
-    struct config_text *kept = malloc (sizeof *kept + size);
+    struct config_text *kept = calloc (1, sizeof *kept + size + 1);
     if (!kept)
         return NULL;
     kept->before = texts->last;
@@ -87,20 +88,6 @@ static bool is_command (const char *key)
     return pxi_names_find (names, key) >= 0;
 }
 
-/* Return a value without its quotes and without a comment behind it. NULL: a quote is open, or text follows it. */
-static char *read_value (char *from)
-{
-    from = trim (from);
-    const char quote[] = {*from == '"' || *from == '\'' ? *from : '#', '\0'};
-    bool is_quoted = *quote != '#';
-    char *value = from + is_quoted, *end = value + strcspn (value, quote);
-    const char *rest = is_quoted && *end ? trim (end + 1) : "";
-    if ((is_quoted && !*end) || (*rest && *rest != '#'))
-        return NULL;
-    *end = '\0';
-    return is_quoted ? value : trim (value);
-}
-
 struct place {
     const option_table *table;
     void *settings;
@@ -109,19 +96,21 @@ struct place {
     char why[32 + HINT_SIZE];
 };
 
-/* Return NULL, or what is wrong with the line. *what becomes the part of the line that is wrong. */
-static const char *set_line (struct place *in, char *line, char **what)
+/* Return NULL, or what is wrong with the line. `key` becomes the part of the line that a message names. */
+static const char *set_line (struct place *in, char *text, char key[LINE_MAX_SIZE])
 {
-    bool is_indented = isspace ((unsigned char)line[0]);
-    char *key = *what = trim (line), *equal = strchr (key, '=');
-    if (!*key || *key == '#')
+    const pxi_zpl_line line = pxi_zpl_split (text, PXI_ZPL_PHRASES);
+    if (line.is_empty)
         return NULL;
-    if (is_indented || !equal)
-        return is_indented ? "the line is indented: remove the indentation, because this file has "
-                             "no sections"
-                           : "expected key = value";
-    *equal = '\0';
-    const option_entry *entry = options_find (in->table, trim (key));
+    if (line.is_indented || !line.value) {
+        strcpy (key, trim (text));
+        return line.is_indented
+                   ? "the line is indented: remove the indentation, because this file has "
+                     "no sections"
+                   : "expected key = value";
+    }
+    pxi_format (key, LINE_MAX_SIZE, "%.*s", (int)line.name_size, line.name);
+    const option_entry *entry = options_find (in->table, key);
     if (!entry || is_command (key)) {
         char hint[HINT_SIZE];
         snprintf (in->why, sizeof in->why, "no such key%s",
@@ -132,11 +121,13 @@ static const char *set_line (struct place *in, char *line, char **what)
     if (in->seen & bit && entry->kind != OPTION_LIST)
         return "given twice";
     in->seen |= bit;
-    const char *value = read_value (equal + 1),
-               *kept = value && *value ? keep (in->texts, value) : NULL;
+    if (line.is_unclosed || line.has_rest)
+        return "a quote is not closed, or text follows it";
+    if (!line.value_size)
+        return "this key has no value: write one after the '=', or remove the line";
+    const char *kept = keep (in->texts, line.value, line.value_size);
     if (!kept)
-        return value ? "this key has no value: write one after the '=', or remove the line"
-                     : "a quote is not closed, or text follows it";
+        return px_err_text (PX_ENOMEM);
     return options_set (entry, in->settings, kept, in->why, sizeof in->why) ? NULL : in->why;
 }
 
@@ -144,7 +135,7 @@ bool config_read (const option_table *table, const char *path, void *settings, c
                   char why[CONFIG_WHY_SIZE])
 {
     pxi_text text;
-    char line[LINE_MAX_SIZE], *what;
+    char line[LINE_MAX_SIZE], what[LINE_MAX_SIZE];
     struct place in = {.table = table, .settings = settings, .texts = texts};
     bool is_good = true, cut;
     why[0] = '\0';
@@ -152,8 +143,7 @@ bool config_read (const option_table *table, const char *path, void *settings, c
         return false;
     const char *at = text.bytes;
     for (unsigned n = 1; is_good && take_line (&at, line, &cut); n++) {
-        const char *fault =
-            cut ? "longer than 1023 bytes: shorten it" : set_line (&in, line, &what);
+        const char *fault = cut ? "longer than 1023 bytes: shorten it" : set_line (&in, line, what);
         is_good = !fault || fail (why, path, n, cut ? "line" : what, fault);
     }
     pxi_text_free (&text);
@@ -195,7 +185,7 @@ bool hosts_read (const char *path, list_option *list, config_texts *texts,
                          "more than 4096 addresses to join: list only a few, because the peers "
                          "discover the rest");
         else
-            list->items[list->n++] = keep (texts, text);
+            list->items[list->n++] = keep (texts, text, strlen (text));
     }
     list->items[list->n] = NULL;
     pxi_text_free (&file);

@@ -12,8 +12,11 @@
 
 #include "base/descriptor.h"
 #include "base/print.h"
+#include "base/text.h"
+#include "base/zpl.h"
 #include "cli/output.h"
 #include "common/words.h"
+#include "net/key.h"
 #include "store/cluster.h"
 
 static bool use_file (const char *name)
@@ -33,21 +36,22 @@ static bool use_file (const char *name)
 /* The key may be in a cluster file, whose addresses are left out. */
 static bool copy_key (const char *from, const char *to)
 {
-    char line[1024];
-    bool is_skipped = false;
-    FILE *source = fopen (from, "re");
-    const int fd = source ? open (to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : -1;
-    bool is_copied = fd >= 0;
-    while (is_copied && fgets (line, sizeof line, source)) {
-        if (!strchr (" #\n", line[0]))
-            is_skipped = !strncmp (line, "cluster", strlen ("cluster"));
-        is_copied = is_skipped || dprintf (fd, "%s", line) >= 0;
+    char why[PX_WHY_SIZE];
+    pxi_text text;
+    if (pxi_text_read (from, PXI_KEY_FILE_SIZE_MAX, &text, why) != PX_OK)
+        return output_complain (from, why);
+    const int fd = open (to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    bool is_copied = fd >= 0, is_skipped = false;
+    for (char *rest = text.bytes, *at; is_copied && (at = strsep (&rest, "\n"));) {
+        const pxi_zpl_line line = pxi_zpl_split (at, PXI_ZPL_WORDS);
+        if (!line.is_empty && !line.is_indented)
+            is_skipped = pxi_zpl_has_name (&line, "cluster");
+        is_copied = is_skipped || dprintf (fd, "%s\n", at) >= 0;
     }
     if (!is_copied)
-        output_complain (source ? to : from, strerror (errno));
+        output_complain (to, strerror (errno));
     pxi_descriptor_close (fd);
-    if (source)
-        fclose (source);
+    pxi_text_free (&text);
     return is_copied;
 }
 

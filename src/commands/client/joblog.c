@@ -13,11 +13,11 @@
 #include "base/file.h"
 #include "base/number.h"
 #include "base/prng.h"
+#include "base/text.h"
 #include "commands/support/text.h"
 #include "wire/text.h"
 
 #define HEADER "Seq\tHost\tStarttime\tJobRuntime\tSend\tReceive\tExitval\tSignal\tCommand"
-#define MARK "\xEF\xBB\xBF" /* the byte-order mark, in UTF-8 */
 #define SECOND UINT64_C (1000000000)
 #define MILLISECOND UINT64_C (1000000)
 
@@ -156,12 +156,12 @@ static bool read_line (FILE *from, text *line, size_t size_max)
 /* Return what is wrong with the first line, which may be torn; NULL = nothing. */
 static const char *check_header (const char *line, size_t size, bool is_whole)
 {
-    size_t mark = strncmp (line, MARK, strlen (MARK)) ? 0 : strlen (MARK);
+    size_t mark = pxi_text_mark_size (line, size);
     size -= mark;
     if ((is_whole ? size == strlen (HEADER) : size <= strlen (HEADER)) &&
         !memcmp (line + mark, HEADER, size))
         return NULL;
-    return !strncmp (line, "\xFF\xFE", 2) || !strncmp (line, "\xFE\xFF", 2)
+    return pxi_text_is_utf16 (line, size)
                ? "is in UTF-16: save the job log as UTF-8"
                : "is not the header of a job log: check that --joblog names the right file";
 }

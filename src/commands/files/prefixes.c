@@ -10,6 +10,7 @@
 #include "base/print.h"
 #include "commands/files/rules.h"
 #include "commands/host/programs.h"
+#include "commands/host/system.h"
 
 enum { HEAD_SIZE = 256 /* for #!, as in Linux */, SETTINGS_MAX = 4 << 20, DEPTH_MAX = 6 };
 
@@ -237,19 +238,22 @@ void prefixes_add_program (exports *to, const char *word)
 
 /* ---- the environment -------------------------------------------------------------------------- */
 
-/* In all versions of its format, the loader's cache has the paths of libraries as strings. */
 static void add_cached_libraries (exports *job)
 {
-    size_t size = SETTINGS_MAX;
-    char *cache = read_file (job, "/etc/ld.so.cache", &size), last[PATH_MAX] = "", path[PATH_MAX];
-    for (const char *at = cache; cache && at < cache + size; at += strlen (at) + 1) {
-        if (*at != '/' || !strstr (at, ".so") || exports_is_system (at) || strlen (at) >= PATH_MAX)
-            continue;
-        path_parent (at, path);
-        if (strcmp (path, last))
+    char last[PATH_MAX] = "", path[PATH_MAX];
+    struct stat status;
+    text libraries = {0};
+    if (stat (SYSTEM_LOADER_CACHE, &status) != 0)
+        return;
+    const file_state state = file_state_of (&status);
+    if (!rules_is_new (job, SYSTEM_LOADER_CACHE, &state))
+        system_list_libraries (&libraries);
+    EACH_PATH (library, libraries) {
+        path_parent (library, path);
+        if (!exports_is_system (library) && strcmp (path, last))
             add_software (job, strcpy (last, path));
     }
-    free (cache);
+    free (libraries.bytes);
 }
 
 /* A further work tree of git keeps its history in the first one. */

@@ -110,22 +110,6 @@ void program_version (const program_search *in, const char *name,
 
 /* ---- starting --------------------------------------------------------------------------------- */
 
-/* Write the loader that an ELF file names. False: the program is linked statically. */
-static bool read_loader (const pxi_elf *file, char loader[LINE_SIZE])
-{
-    ElfW (Phdr) part;
-    for (uint64_t i = 0; i < file->header.e_phnum; i++) {
-        if (!pxi_elf_read (file, file->header.e_phoff + i * sizeof part, &part, sizeof part))
-            return false;
-        if (part.p_type != PT_INTERP)
-            continue;
-        memset (loader, 0, LINE_SIZE);
-        return part.p_filesz < LINE_SIZE &&
-               pxi_elf_read (file, part.p_offset, loader, part.p_filesz);
-    }
-    return false;
-}
-
 /* Have the loader list the libraries of a program, which it does not start. */
 static void list_libraries (const program_search *in, const char *loader, const char *path,
                             char list[LIST_SIZE])
@@ -153,7 +137,7 @@ void program_list_libraries (const char *path, text *to)
     char loader[LINE_SIZE], list[LIST_SIZE];
     if (!pxi_elf_open (path, &file))
         return;
-    bool is_dynamic = pxi_elf_is_for_us (&file) && read_loader (&file, loader);
+    bool is_dynamic = pxi_elf_is_for_us (&file) && pxi_elf_loader (&file, loader, LINE_SIZE);
     pxi_elf_close (&file);
     if (!is_dynamic)
         return;
@@ -212,7 +196,8 @@ static bool has_loader (const program_search *in, const char *path, const char *
     char loader[LINE_SIZE];
     if (!pxi_elf_open (path, &file))
         return true; /* a script for the shell */
-    bool is_for_us = pxi_elf_is_for_us (&file), is_dynamic = read_loader (&file, loader);
+    bool is_for_us = pxi_elf_is_for_us (&file),
+         is_dynamic = pxi_elf_loader (&file, loader, LINE_SIZE);
     pxi_elf_close (&file);
     if (!is_for_us || (is_dynamic && try_program (loader))) {
         pxi_format (lack, LIMITS_WHY_SIZE, "%s for %s", is_for_us ? loader : "the CPU architecture",

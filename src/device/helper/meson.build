@@ -7,5 +7,5 @@ if cl_headers
 endif
 device_helper_lib = static_library('pxdevicehelper', device_helper_src, include_directories: layer_inc,
   dependencies: [thread_dep, dl_dep])
-device_helper_dep = declare_dependency(link_with: [device_helper_lib, device_lib, store_lib, base_lib],
+device_helper_dep = declare_dependency(link_with: [device_helper_lib, device_lib, store_lib, module_lib, base_lib],
   include_directories: layer_inc, dependencies: [thread_dep, nettle_dep, dl_dep])

@@ -9,13 +9,13 @@
 #include <fcntl.h>
 #include <ftw.h>
 #include <limits.h>
-#include <link.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/print.h"
+#include "module/elf_file.h"
 
 enum { OPEN_DIRECTORIES_MAX = 8 };
 #define BITCODE_MAGIC "BC\xc0\xde"
@@ -29,13 +29,10 @@ static bool read_exactly (int fd, void *to, size_t size, off_t at)
 /* The table of sections ends a shared library. */
 static bool is_whole_library (int fd)
 {
-    ElfW (Ehdr) header;
+    pxi_elf file = {.fd = fd};
     ElfW (Shdr) last;
-    return read_exactly (fd, &header, sizeof header, 0) &&
-           memcmp (header.e_ident, ELFMAG, SELFMAG) == 0 && header.e_shnum &&
-           read_exactly (fd, &last, sizeof last,
-                         (off_t)(header.e_shoff + (header.e_shnum - 1U) * sizeof last)) &&
-           last.sh_type != SHT_NULL;
+    return pxi_elf_read_header (&file) &&
+           pxi_elf_section (&file, file.header.e_shnum - 1U, &last) && last.sh_type != SHT_NULL;
 }
 
 /* LLVM bitcode is a series of blocks. Each begins with a word that is not 0, and with its length in words. */

@@ -100,7 +100,7 @@ static bool is_loaded_from (const pxi_object *object, const pxi_elf *file)
 {
     ElfW (Phdr) part;
     for (size_t i = 0; i < object->info.dlpi_phnum; i++) {
-        if (!pxi_elf_read (file, file->header.e_phoff + i * sizeof part, &part, sizeof part) ||
+        if (!pxi_elf_segment (file, i, &part) ||
             memcmp (&part, &object->info.dlpi_phdr[i], sizeof part) != 0)
             return false;
     }
