@@ -54,14 +54,19 @@ px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/drain.c', '
   'worker/in_place.c', 'worker/mounts.c', 'worker/launch.c', 'worker/lead.c', 'worker/limits.c', 'worker/outflow.c', 'worker/publish.c',
   'worker/download.c', 'worker/reserve.c', 'worker/run.c', 'worker/server.c', 'worker/setup.c', 'worker/slots.c', 'worker/spooled.c',
   'worker/store.c', 'worker/survey.c', 'worker/suspend.c', 'worker/upload.c', 'worker/usage.c', 'worker/wait.c', 'worker/watch.c', 'worker/work.c',
-  'worker/root/blocks.c', 'worker/root/catalog.c', 'worker/root/content.c', 'worker/root/fuse.c', 'worker/root/locks.c',
-  'worker/root/log.c', 'worker/root/mount.c', 'worker/root/proxy.c', 'worker/root/root.c', 'worker/root/tree.c',
-  'worker/root/acls.c', 'worker/root/filter.c', 'worker/root/groups.c', 'worker/root/streams.c', 'worker/root/scratch.c', 'worker/root/writeback.c',
-  'worker/root/refresh.c', 'worker/root/reservations.c', 'worker/root/reuse.c', 'worker/root/binds.c', 'worker/root/search.c',
+  'worker/root/blocks.c', 'worker/root/fuse.c',
+  'worker/root/mount.c', 'worker/root/proxy.c', 'worker/root/root.c',
+  'worker/root/acls.c', 'worker/root/filter.c', 'worker/root/streams.c', 'worker/root/writeback.c',
+  'worker/root/reuse.c', 'worker/root/binds.c', 'worker/root/search.c',
   'worker/root/buffer.c', 'worker/root/bypass.c', 'worker/root/bytecode.c', 'worker/root/packs.c',
-  'worker/root/direct.c', 'worker/root/staging.c', 'worker/root/appends.c', 'worker/root/live.c', 'worker/root/xattrs.c',
-  'worker/root/caller.c', 'worker/root/listings.c', 'worker/root/overlay.c', 'worker/misses.c',
-  'worker/copy/listings.c', 'worker/patterns.c', 'worker/transaction.c')
+  'worker/root/direct.c', 'worker/root/staging.c',
+  'worker/root/caller.c', 'worker/root/lock_queue.c', 'worker/root/log_file.c', 'worker/root/storage.c',
+  'worker/root/overlay.c', 'worker/misses.c',
+  'worker/copy/listings.c', 'worker/patterns.c',
+  'worker/model/appends.c', 'worker/model/catalog.c', 'worker/model/content.c', 'worker/model/groups.c',
+  'worker/model/listing_set.c', 'worker/model/listings.c', 'worker/model/live.c', 'worker/model/locks.c',
+  'worker/model/log.c', 'worker/model/model.c', 'worker/model/refresh.c', 'worker/model/reservations.c',
+  'worker/model/scratch.c', 'worker/model/tree.c', 'worker/model/xattrs.c')
 commands_migration_src = files('migration/archives.c', 'migration/migrate.c', 'migration/plans.c')
 
 # A host runs its own px_command.so in place of the submitter's if both were built from the same sources and headers.

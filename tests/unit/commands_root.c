@@ -43,7 +43,7 @@ static node *look_up (node *parent, const char *leaf)
 {
     node *found = NULL;
     bool is_final;
-    cr_assert_eq (tree_lookup (root, parent, leaf, &found, &is_final), 0, "%s", leaf);
+    cr_assert_eq (tree_lookup (&root->model, parent, leaf, &found, &is_final), 0, "%s", leaf);
     return found;
 }
 
@@ -52,7 +52,7 @@ static void begin_command (void)
     char path[PATH_MAX];
     vroot_free (&root);
     cr_assert ((root = vroot_new (&(vroot_plan){.place = &place, .ask = ask, .inputs = &inputs})));
-    directory = root->top;
+    directory = root->model.top;
     for (char *rest = strcpy (path, project + 1), *leaf; (leaf = strsep (&rest, "/"));)
         cr_assert ((directory = look_up (directory, leaf)));
     n_questions = n_replied = 0;
@@ -116,8 +116,9 @@ static node *look_up_number (int number)
 static node *create (const char *leaf)
 {
     node *made = NULL;
-    cr_assert_eq (tree_make (root, directory, leaf, S_IFREG | 0600, NULL, O_RDWR | O_TRUNC, &made),
-                  0);
+    cr_assert_eq (
+        tree_make (&root->model, directory, leaf, S_IFREG | 0600, NULL, O_RDWR | O_TRUNC, &made),
+        0);
     return made;
 }
 
@@ -141,14 +142,14 @@ Test (commands_root, small_files_are_fetched_in_batches)
     enum { N = 600 };
     text names = {0};
     begin (N, N);
-    cr_assert_eq (tree_list (root, directory, &names), 0);
+    cr_assert_eq (tree_list (&root->model, directory, &names), 0);
     free (names.bytes);
     for (int i = 0; i < N; i++) {
         char bytes[16] = "";
         size_t size = sizeof bytes - 1;
         node *file = look_up_number (i * 7 % N);
-        cr_assert (file && !content_open (root, file, O_RDONLY) &&
-                   !content_read (root, file, bytes, &size, 0));
+        cr_assert (file && !content_open (&root->model, file, O_RDONLY) &&
+                   !content_read (&root->model, file, bytes, &size, 0));
         cr_assert_str_eq (bytes, file->leaf);
         if (file->flags & FILE_IS_RACY)
             cr_skip_test ("files on this file system are not read ahead");
@@ -159,7 +160,7 @@ Test (commands_root, small_files_are_fetched_in_batches)
 /* Let a minute pass for everything that the root has learned. */
 static void age_facts (void)
 {
-    TABLE_EACH (fact, at, &root->facts) {
+    TABLE_EACH (fact, at, &root->model.facts) {
         at->view.known.checked_ns -= 60 * PXI_SECOND;
         at->view.listed.checked_ns -= 60 * PXI_SECOND;
         at->view.siblings.checked_ns -= 60 * PXI_SECOND;
@@ -171,8 +172,8 @@ static void expect_content (int number, const char *wanted)
     char bytes[16] = "";
     size_t size = sizeof bytes - 1;
     node *file = look_up_number (number);
-    cr_assert (file && !content_open (root, file, O_RDONLY) &&
-               !content_read (root, file, bytes, &size, 0));
+    cr_assert (file && !content_open (&root->model, file, O_RDONLY) &&
+               !content_read (&root->model, file, bytes, &size, 0));
     cr_assert_str_eq (bytes, wanted ? wanted : file->leaf);
     if (file->flags & FILE_IS_RACY)
         cr_skip_test ("files on this file system are not read ahead");
@@ -262,12 +263,13 @@ static bool is_fetched (int number)
     static char bytes[READ_BYTES];
     begin_command ();
     node *file = look_up_number (number);
-    cr_assert (file && (file->flags & FILE_IS_INPUT) && !content_open (root, file, O_RDONLY));
+    cr_assert (file && (file->flags & FILE_IS_INPUT) &&
+               !content_open (&root->model, file, O_RDONLY));
     if (file->flags & FILE_IS_RACY)
         cr_skip_test ("files on this file system are always cached");
     for (uint64_t at = 0; at < INPUT_BYTES; at += READ_BYTES) {
         size_t size = READ_BYTES, i = 0;
-        cr_assert (!content_read (root, file, bytes, &size, at));
+        cr_assert (!content_read (&root->model, file, bytes, &size, at));
         while (i < size && bytes[i] == byte_at (at + i))
             i++;
         cr_assert_eq (i, pxi_min (READ_BYTES, INPUT_BYTES - at));
@@ -312,7 +314,7 @@ Test (commands_root, small_writes_reach_the_log_without_a_scratch_file)
     begin (0, 0);
     node *file = create ("out");
     for (uint64_t i = 0; i < N; i++)
-        cr_assert_eq (content_write (root, file, line, SIZE, i * SIZE, WRITING_BYTES), 0);
+        cr_assert_eq (content_write (&root->model, file, line, SIZE, i * SIZE, WRITING_BYTES), 0);
     FILE *log = tmpfile ();
     cr_assert (log && vroot_write_log (root, NULL, fileno (log)) && !vroot_is_aborted (root));
     cr_expect (!fstat (fileno (log), &status) && status.st_size > (off_t)N * SIZE);
@@ -338,20 +340,21 @@ Test (commands_root, buffered_writes_read_back_like_a_file)
                                               : offset;
         if (action == 2 && offset <= files[which]->state.size) {
             memset (models[which] + offset, 0, files[which]->state.size - offset);
-            cr_assert_eq (content_resize (root, files[which], offset), 0);
+            cr_assert_eq (content_resize (&root->model, files[which], offset), 0);
         } else if (action == 3 || action == 4) {
-            cr_assert_eq (content_read (root, files[which], bytes, &size, offset), 0);
+            cr_assert_eq (content_read (&root->model, files[which], bytes, &size, offset), 0);
             cr_assert (!memcmp (bytes, models[which] + offset, size), "step %d", (int)step);
         } else {
             const char *written = memset (models[which] + offset, (int)(step % 255 + 1), size);
-            cr_assert_eq (content_write (root, files[which], written, size, offset, WRITING_BYTES),
-                          0);
+            cr_assert_eq (
+                content_write (&root->model, files[which], written, size, offset, WRITING_BYTES),
+                0);
             offset += size;
         }
     }
     for (int i = 0; i < 2; i++) {
         size_t size = SPAN;
-        cr_assert_eq (content_read (root, files[i], bytes, &size, 0), 0);
+        cr_assert_eq (content_read (&root->model, files[i], bytes, &size, 0), 0);
         cr_expect (size && !memcmp (bytes, models[i], size));
         free (models[i]);
     }

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/prng.h"
-#include "commands/worker/transaction.h"
+#include "commands/worker/model/listing_set.h"
 
 #define NEVER UINT64_MAX
 #define SECOND UINT64_C (1000000000)

@@ -1,6 +1,6 @@
-"""A model of the conflict rules of remote commands (transaction.c, root/refresh.c, root/appends.c and root/live.c in
-src/commands/worker). Each outcome of two or three commands, of which any may be remote, must be an outcome of some
-interleaving of the same commands run in place.
+"""A model of the conflict rules of remote commands (listing_set.c, refresh.c, appends.c and live.c in
+src/commands/worker/model). Each outcome of two or three commands, of which any may be remote, must be an outcome of
+some interleaving of the same commands run in place.
 
 A program is a string of steps on the files a and b, such as 'wa rb':
 

@@ -16,7 +16,7 @@
 #include "base/disk.h"
 #include "base/file.h"
 #include "base/print.h"
-#include "commands/worker/transaction.h"
+#include "commands/worker/model/listing_set.h"
 
 enum { KEPT_MAX = 1 << 16, KEY_SIZE = PATH_MAX + 24 };
 

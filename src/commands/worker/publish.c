@@ -17,7 +17,7 @@ enum {
 
 /* How long a publication waits for a file to be closed. A truncated checkpoint would replace a complete one. */
 static const uint64_t PATIENCE_NS[] = {
-    [VROOT_LIVE_OPEN] = 800 * PXI_MS, [VROOT_LIVE_TRUNCATED] = 60000 * PXI_MS};
+    [LIVE_OPEN] = 800 * PXI_MS, [LIVE_TRUNCATED] = 60000 * PXI_MS};
 
 /* Return true if the submitter has the changes. */
 static bool publish (work *of)
@@ -54,10 +54,10 @@ uint64_t publish_if_due (work *of)
         own->due_ns = now_ns + PAUSE_MIN_NS; /* a short command is one transaction */
     if (now_ns < own->due_ns && !(own->waiting_ns && vroot_has_closed_live (of->root)))
         return own->due_ns;
-    const vroot_live state = vroot_select_live (of->root);
+    const live_state state = vroot_select_live (of->root);
     const uint64_t since_ns = own->waiting_ns ? own->waiting_ns : now_ns;
     const bool waits = now_ns < since_ns + PATIENCE_NS[state],
-               has_failed = !waits && state != VROOT_LIVE_NONE && !publish (of);
+               has_failed = !waits && state != LIVE_NONE && !publish (of);
     const uint64_t ended_ns = pxi_clock_ns (),
                    pause_ns = PAUSE_MIN_NS + PAUSE_FACTOR * (ended_ns - now_ns);
     own->waiting_ns = waits ? since_ns : 0;

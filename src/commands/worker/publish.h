@@ -1,4 +1,4 @@
-/* The timing and the questions with which an attempt publishes its live files (root/live.c). */
+/* The timing and the questions with which an attempt publishes its live files (model/live.c). */
 #ifndef PXI_COMMANDS_WORKER_PUBLISH_H
 #define PXI_COMMANDS_WORKER_PUBLISH_H
 

@@ -1,4 +1,4 @@
-/* Commits of live files, while their command runs (worker/root/live.c). */
+/* Commits of live files, while their command runs (worker/model/live.c). */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,4 +1,4 @@
-/* The listings and the changed names of an observed command, for the rules in worker/transaction.c. */
+/* The listings and the changed names of an observed command, for the rules in worker/model/listing_set.c. */
 #include <fnmatch.h>
 #include <stdlib.h>
 

@@ -6,7 +6,7 @@
  *     host.c          paths outside the private directory
  *     interpreters.c  the files that the kernel opens to run a program
  *     links.c         hard links
- *     listings.c      directory listings, for worker/transaction.c
+ *     listings.c      directory listings, for worker/model/listing_set.c
  *     observer.c      the start of a command, and its paused calls
  *     request.c       the paths in a paused call
  *     rights.c        the permissions of the submitting user
@@ -25,7 +25,7 @@
 #include "commands/protocol/protocol.h"
 #include "commands/support/table.h"
 #include "commands/worker/copy/copy.h"
-#include "commands/worker/transaction.h"
+#include "commands/worker/model/listing_set.h"
 
 enum { FULL_SIZE = 2 * PATH_MAX, LINKS_MAX = 40 };
 

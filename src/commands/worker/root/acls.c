@@ -99,20 +99,20 @@ static node *node_of_descriptor (vroot *in, const request *of, int fd)
         statx (AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_INO, &found) != 0 ||
         top.stx_dev_major != found.stx_dev_major || top.stx_dev_minor != found.stx_dev_minor)
         return NULL;
-    for (pxi_list *ends[] = {in->nodes.previous, in->nodes.next}; ends[0] != &in->nodes;
-         ends[0] = ends[0]->previous, ends[1] = ends[1]->next) {
+    for (pxi_list *ends[] = {in->model.nodes.previous, in->model.nodes.next};
+         ends[0] != &in->model.nodes; ends[0] = ends[0]->previous, ends[1] = ends[1]->next) {
         for (int i = 0; i < 2; i++) {
-            node *at = PXI_LIST_ENTRY (ends[i], node, in_root);
+            node *at = PXI_LIST_ENTRY (ends[i], node, in_model);
             if (fuse_inode (in, at) == found.stx_ino)
                 return at;
         }
     }
-    return in->top;
+    return in->model.top;
 }
 
 static bool is_hosts (const vroot *in, const node *of)
 {
-    return of->is_of_host && of != in->top && mount_host_part (in, of->origin) == HOST_ITSELF;
+    return of->is_of_host && of != in->model.top && mount_host_part (in, of->origin) == HOST_ITSELF;
 }
 
 /* Resolve a path as the kernel does, but no further than to a directory of the host. NULL: that fails. */
@@ -120,7 +120,7 @@ static node *walk (vroot *in, node *at, const char *path, bool follows, int *n_l
 {
     char leaf[NAME_MAX + 2];
     bool unused;
-    for (at = *path == '/' ? in->top : at; at && *(path += strspn (path, "/"));) {
+    for (at = *path == '/' ? in->model.top : at; at && *(path += strspn (path, "/"));) {
         node *parent = at;
         size_t size = strcspn (path, "/");
         pxi_format (leaf, sizeof leaf, "%.*s", (int)size, path);
@@ -128,8 +128,8 @@ static node *walk (vroot *in, node *at, const char *path, bool follows, int *n_l
         if (!S_ISDIR (parent->state.mode))
             return NULL;
         if (!strcmp (leaf, ".."))
-            at = parent == in->top ? parent : parent->parent;
-        else if (strcmp (leaf, ".") && tree_lookup (in, parent, leaf, &at, &unused))
+            at = parent == in->model.top ? parent : parent->parent;
+        else if (strcmp (leaf, ".") && tree_lookup (&in->model, parent, leaf, &at, &unused))
             return NULL;
         if (at && at->target && (follows || *path))
             at = ++*n_links > LINKS_MAX ? NULL : walk (in, parent, at->target, true, n_links);
@@ -172,28 +172,29 @@ static int set (vroot *in, const request *of, node *file, bool is_default)
     const acl *wanted = of->value.size > sizeof of->value.version ? &of->value : NULL;
     if (is_default ? !acl_equals (wanted, file->permissions.defaults)
                    : !acl_matches (wanted, file->permissions.access))
-        return -root_abort_at (in, ABORT_OWNER, file, NULL);
+        return -model_abort_at (&in->model, ABORT_OWNER, file, NULL);
     if (is_default || !wanted)
         return file->flags & FILE_IS_OWNED ? 0 : -EPERM;
     if (file->names.n && !(acl_mode (wanted) & S_IXUSR)) /* the kernel may have cached its names */
-        return -root_abort_at (in, ABORT_UNSUPPORTED, file, NULL);
-    int error = tree_set_mode (in, file, (file->state.mode & 07000) | acl_mode (wanted));
+        return -model_abort_at (&in->model, ABORT_UNSUPPORTED, file, NULL);
+    int error = tree_set_mode (&in->model, file, (file->state.mode & 07000) | acl_mode (wanted));
     fuse_invalidate (in, file);
     return -error;
 }
 
 /* While no file has an ACL, the kernel's refusal is as good as the truth, unless the call may add one. A program
- * that has set an ACL takes a refusal to remove one for an error. */
+ * that has set an ACL takes a refusal to remove one for an error. Answering each read of an ACL would make `ls -l`
+ * three times as slow, so the model aborts if such a read finds the first ACL (CALLER_IS_DENIED_ACL). */
 static int answer (vroot *in, request *of)
 {
     bool may_add = of->call->action == SETS &&
                    (of->call->by != BY_DESCRIPTOR || of->asked.arguments[3] > ACL_PLAIN_SIZE);
-    if (!in->acls.n && !may_add && of->call->action != REMOVES) {
+    if (!in->model.acls.n && !may_add && of->call->action != REMOVES) {
         in->unanswered = of->asked.pid;
         return FOR_KERNEL;
     }
     if (!proxy_run (in, read_arguments, of) || !of->is_copied)
-        return -root_abort_at (in, ABORT_UNSUPPORTED, in->top, NULL);
+        return -model_abort_at (&in->model, ABORT_UNSUPPORTED, in->model.top, NULL);
     bool is_default = !strncmp (of->key, ACL_DEFAULT, sizeof of->key);
     node *file =
         is_default || !strncmp (of->key, ACL_ACCESS, sizeof of->key) ? find_file (in, of) : NULL;
@@ -206,20 +207,12 @@ static int answer (vroot *in, request *of)
 
 static int answer_chown (vroot *in, request *of)
 {
-    if (!in->serves_acls || !proxy_run (in, read_path, of) || !of->is_copied)
-        return -root_abort_at (in, ABORT_OWNER, in->top, NULL);
+    if (!in->model.serves_acls || !proxy_run (in, read_path, of) || !of->is_copied)
+        return -model_abort_at (&in->model, ABORT_OWNER, in->model.top, NULL);
     const node *file = find_file (in, of);
     const uint64_t *ids = &of->asked.arguments[1 + (of->call->by == BY_DIRECTORY)];
-    return file ? -groups_refuse_chown (in, file, (uint32_t)ids[0], (uint32_t)ids[1]) : FOR_KERNEL;
-}
-
-/* Answering each read of an ACL would make `ls -l` three times as slow. */
-void acls_note_first (vroot *in, const char *path)
-{
-    const long number =
-        in->unanswered == in->caller && in->caller ? caller_read_call (in).number : -1;
-    if (number == SYS_getxattr || number == SYS_lgetxattr)
-        vroot_abort (in, ABORT_UNSUPPORTED, path);
+    return file ? -groups_refuse_chown (&in->model, file, (uint32_t)ids[0], (uint32_t)ids[1])
+                : FOR_KERNEL;
 }
 
 void acls_serve (vroot *in)
@@ -231,9 +224,9 @@ void acls_serve (vroot *in)
     for (size_t i = 0; i < sizeof CALLS / sizeof *CALLS; i++)
         made.call = CALLS[i].number == made.asked.call ? &CALLS[i] : made.call;
     bool syncs = made.asked.call == SYS_sync || made.asked.call == SYS_syncfs;
-    in->has_synced |= syncs;
-    int result = syncs                       ? 0
-                 : !made.call                ? -root_abort_at (in, ABORT_OWNER, in->top, NULL)
+    in->model.has_synced |= syncs;
+    int result = syncs        ? 0
+                 : !made.call ? -model_abort_at (&in->model, ABORT_OWNER, in->model.top, NULL)
                  : made.call->action == OWNS ? answer_chown (in, &made)
                                              : answer (in, &made);
     pxi_seccomp_answer reply = {.id = made.asked.id};

@@ -221,8 +221,8 @@ bool binds_make (const vroot *in, bool *is_observed)
     int fds[SERVED_MAX + 1];
     size_t n = 1;
     const command_place *place = in->plan.place;
-    for (size_t at = 0; at < in->served.size; at += strlen (served[n++]) + 1)
-        served[n] = in->served.bytes + at;
+    for (size_t at = 0; at < in->model.served.size; at += strlen (served[n++]) + 1)
+        served[n] = in->model.served.bytes + at;
     for (size_t i = 0; i < n; i++)
         fds[i] = open_served (served[i]);
     bool is_bound = true, has_tmpfs = false;
@@ -248,11 +248,11 @@ bool binds_make (const vroot *in, bool *is_observed)
 void binds_limit (vroot *in)
 {
     size_t n_served = 0;
-    for (size_t i = 0; i < in->served.size; i++)
-        n_served += !in->served.bytes[i];
+    for (size_t i = 0; i < in->model.served.size; i++)
+        n_served += !in->model.served.bytes[i];
     if (n_served > SERVED_MAX) {
-        vroot_abort (in, ABORT_UNSUPPORTED, in->served.bytes);
-        in->served.size = 0;
+        vroot_abort (in, ABORT_UNSUPPORTED, in->model.served.bytes);
+        in->model.served.size = 0;
     }
 }
 
@@ -288,7 +288,7 @@ uint64_t binds_key (const vroot *in)
     }
     EACH_PATH (at, in->writable)
         describe_path (at, &all);
-    EACH_PATH (at, in->served)
+    EACH_PATH (at, in->model.served)
         describe_path (at, &all);
     const uint64_t key = all.failed ? pxi_clock_ns () : pxi_checksum (all.bytes, all.size);
     free (all.bytes);

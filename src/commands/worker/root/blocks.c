@@ -28,8 +28,6 @@
 
 #define AHEAD_NS UINT64_C (3000000000)
 #define PREFETCH_BYTES (UINT64_C (256) << 20)
-/* Checksums show that a file whose ctime has changed still has the same content. Each later validation reads it. */
-#define SUMMED_BYTES_MAX (UINT64_C (64) << 20)
 
 enum {
     NAME_SIZE = 2 * BLOCK_DIGEST_SIZE + 1,
@@ -315,7 +313,7 @@ static bool take (void *context, const record *wanted, const record *told)
         of->n_hits += fd >= 0;
     } else {
         if ((fd = keep (of->in, of->directory, wanted, told, of->is_input)) < 0)
-            root_fail (of->in);
+            model_fail (&of->in->model);
         of->added += told->size + PXI_CACHE_ENTRY_BYTES;
     }
     of->added += PXI_CACHE_ENTRY_BYTES;
@@ -339,7 +337,7 @@ static bool ask (void *context, const text *requests, record_reader *reply)
 {
     batch *of = context;
     account (of);
-    return root_ask (of->in, requests, reply);
+    return model_ask (&of->in->model, requests, reply);
 }
 
 static bool answer (void *context, const record *wanted, text *reply)
@@ -372,7 +370,7 @@ static bool has_only_new_ctime (vroot *in, const node *file)
 {
     int64_t ctime_ns = file->base.ctime_ns;
     if (file->fact && file->fact->file == file)
-        refresh_check (in, file->fact);
+        refresh_check (&in->model, file->fact);
     return file->base.ctime_ns != ctime_ns;
 }
 
@@ -387,7 +385,7 @@ static uint64_t count_ahead (uint64_t n_before, uint64_t took_ns)
 static void want_siblings (vroot *in, int directory, const node *file, batch *to)
 {
     const fact *all[AHEAD_FILES_MAX];
-    for (size_t i = 0, n = catalog_read_ahead (in, file, all); i < n; i++) {
+    for (size_t i = 0, n = catalog_read_ahead (&in->model, file, all); i < n; i++) {
         if (!is_cached (in, directory, &all[i]->state, 0))
             download_want (&to->requests, table_key (all[i]), &all[i]->state, 0,
                            to->is_input ? 0 : WANT_DIGEST);
@@ -400,23 +398,24 @@ static int fetch_block (vroot *in, int directory, node *file, const file_state *
 {
     batch next = {in, directory, .needed = -1, .is_input = file->flags & FILE_IS_INPUT,
                   .bypasses = bypass_applies (in, file)};
-    const uint64_t n = !offset || offset != file->fetched ? 1
-                       : next.bypasses                    ? bypass_count_room (in)
-                                                          : file->n_ahead,
+    const uint64_t n = !offset || offset != backing_of (file)->fetched ? 1
+                       : next.bypasses                                 ? bypass_count_room (in)
+                                                                       : backing_of (file)->n_ahead,
                    began_ns = pxi_clock_ns ();
-    file->fetched = pxi_min (offset + n * BLOCK_BYTES, base->size);
-    for (uint64_t at = offset; at < file->fetched; at += BLOCK_BYTES) {
+    backing_of (file)->fetched = pxi_min (offset + n * BLOCK_BYTES, base->size);
+    for (uint64_t at = offset; at < backing_of (file)->fetched; at += BLOCK_BYTES) {
         if (at == offset || !(bypass_find (in, base, at) || is_cached (in, directory, base, at)))
-            download_want (&next.requests, file->origin, base, at,
-                           WANT_VERSION | (at == offset ? WANT_IS_NEEDED : 0) |
-                               (file->skips_digests || next.is_input ? 0 : WANT_DIGEST));
+            download_want (
+                &next.requests, file->origin, base, at,
+                WANT_VERSION | (at == offset ? WANT_IS_NEEDED : 0) |
+                    (backing_of (file)->skips_digests || next.is_input ? 0 : WANT_DIGEST));
     }
     want_siblings (in, directory, file, &next);
     const uint32_t refusal = fetch_all (&next);
     const uint64_t took_ns = pxi_clock_ns () - began_ns;
-    file->n_ahead = count_ahead (n, took_ns);
+    backing_of (file)->n_ahead = count_ahead (n, took_ns);
     bypass_note_fetch (in, file, next.size, took_ns);
-    file->skips_digests = !next.n_hits;
+    backing_of (file)->skips_digests = !next.n_hits;
     int fd = next.needed;
     if (bypass_find (in, base, offset))
         return fd;
@@ -426,7 +425,7 @@ static int fetch_block (vroot *in, int directory, node *file, const file_state *
         return fetch_block (in, directory, file, &touched, offset);
     }
     if (fd < 0 && refusal == BLOCK_REFUSED)
-        catalog_abort_hidden (in, file->origin);
+        catalog_abort_hidden (&in->model, file->origin);
     else if (fd < 0)
         vroot_abort (in, ABORT_CHANGED, file->origin);
     return fd;
@@ -449,27 +448,10 @@ static int open_at (vroot *in, int directory, node *file, uint64_t offset)
     return fd;
 }
 
-void blocks_set_sum (vroot *in, node *file, uint64_t offset, uint64_t sum)
-{
-    size_t at = offset / BLOCK_BYTES * sizeof sum;
-    while (file->sums.size <= at && !file->sums.failed)
-        text_add (&file->sums, (const char *)&(uint64_t){0}, sizeof sum);
-    if (file->sums.failed)
-        root_fail (in);
-    else
-        memcpy (file->sums.bytes + at, &sum, sizeof sum);
-}
-
-bool blocks_are_summed (const node *file)
-{
-    return (file->flags & FILE_IS_RACY) ||
-           (file->fact && file->fact->file == file && file->base.size <= SUMMED_BYTES_MAX);
-}
-
 static bool needs_sum (const node *file, uint64_t offset)
 {
     const uint64_t *all = (const void *)file->sums.bytes, i = offset / BLOCK_BYTES;
-    return blocks_are_summed (file) && (i >= file->sums.size / sizeof *all || !all[i]);
+    return content_is_summed (file) && (i >= file->sums.size / sizeof *all || !all[i]);
 }
 
 /* Each command reads the same libraries, so the checksums of their blocks are remembered. 0 = it is not known. */
@@ -525,8 +507,9 @@ static uint64_t sum_block (const vroot *in, int directory, const node *file, uin
 /* A racy block that another command has fetched may be stale, until the submitter has compared its checksum. */
 static void sum_cached (vroot *in, node *file, uint64_t offset, uint64_t sum)
 {
-    bool is_fresh = in->plan.is_once || (file->fetched && file->base.size <= BLOCK_BYTES);
-    blocks_set_sum (in, file, offset, sum);
+    bool is_fresh =
+        in->plan.is_once || (backing_of (file)->fetched && file->base.size <= BLOCK_BYTES);
+    content_set_sum (&in->model, file, offset, sum);
     if ((file->flags & FILE_IS_RACY) && !is_fresh && file->fact)
         file->fact->view.known.until = file->fact->view.sent = 0;
 }
@@ -547,7 +530,7 @@ static bool read_shared (vroot *in, node *file, char *to, size_t size, uint64_t 
             remember_sum (in, file, at, sum = pxi_checksum (block, n));
         free (block);
         if ((is_read = sum != 0))
-            blocks_set_sum (in, file, at, sum);
+            content_set_sum (&in->model, file, at, sum);
     }
     return is_read;
 }
@@ -559,7 +542,7 @@ static bool read_held (vroot *in, node *file, char *to, size_t size, uint64_t of
     if (!held)
         return false;
     if (needs_sum (file, offset))
-        blocks_set_sum (in, file, offset, pxi_checksum (held->bytes, held->size));
+        content_set_sum (&in->model, file, offset, pxi_checksum (held->bytes, held->size));
     bypass_read (held, to, size, offset % BLOCK_BYTES);
     return true;
 }
@@ -575,7 +558,7 @@ static int read_cached (vroot *in, int directory, node *file, char *to, size_t s
         return 0;
     errno = EIO;
     if (fd < 0 || pxi_file_read_at (fd, to, size, (off_t)(offset - begin)) != (ssize_t)size)
-        error = root_fail (in);
+        error = model_fail (&in->model);
     else if (needs_sum (file, offset))
         sum_cached (in, file, offset,
                     size == size_at (&file->base, begin)
@@ -591,13 +574,13 @@ int blocks_read (vroot *in, node *file, char *to, size_t size, uint64_t offset)
         memcpy (to, file->fact->bytes + offset, size);
         for (uint64_t at = offset - offset % BLOCK_BYTES; at < offset + size; at += BLOCK_BYTES) {
             if (needs_sum (file, at))
-                blocks_set_sum (in, file, at,
-                                pxi_checksum (file->fact->bytes + at, size_at (&file->base, at)));
+                content_set_sum (&in->model, file, at,
+                                 pxi_checksum (file->fact->bytes + at, size_at (&file->base, at)));
         }
         return 0;
     }
     if (!in->plan.ask)
-        return root_abort_at (in, ABORT_NOT_IN_SNAPSHOT, file, NULL);
+        return model_abort_at (&in->model, ABORT_NOT_IN_SNAPSHOT, file, NULL);
     if (read_shared (in, file, to, size, offset))
         return 0;
     int directory = -1, error = 0;
@@ -606,7 +589,8 @@ int blocks_read (vroot *in, node *file, char *to, size_t size, uint64_t offset)
         if (read_held (in, file, to, n, offset))
             continue;
         directory = directory < 0 ? open_cache (in) : directory;
-        error = directory < 0 ? root_fail (in) : read_cached (in, directory, file, to, n, offset);
+        error = directory < 0 ? model_fail (&in->model)
+                              : read_cached (in, directory, file, to, n, offset);
     }
     pxi_descriptor_close (directory);
     return error;
@@ -616,10 +600,11 @@ void blocks_drop_consumed (vroot *in)
 {
     char link[NAME_SIZE], hex[NAME_SIZE] = "";
     int directory = -1;
-    if (in->is_aborted || in->plan.is_persistent)
+    if (in->model.is_aborted || in->plan.is_persistent)
         return;
-    PXI_LIST_EACH_OF (node, at, in_root, &in->nodes) {
-        if (!(at->flags & FILE_IS_INPUT) || !at->fetched || (at->state.n_links && !at->has_change))
+    PXI_LIST_EACH_OF (node, at, in_model, &in->model.nodes) {
+        if (!(at->flags & FILE_IS_INPUT) || !backing_of (at)->fetched ||
+            (at->state.n_links && !at->has_change))
             continue;
         directory = directory < 0 ? open_cache (in) : directory;
         for (uint64_t offset = 0; offset < at->base.size; offset += BLOCK_BYTES) {
@@ -640,7 +625,7 @@ void blocks_prefetch (vroot *in)
     uint64_t size = 0;
     int directory = -1;
     pthread_mutex_lock (&fetching[STRIPES]);
-    TABLE_EACH (fact, at, &in->facts) {
+    TABLE_EACH (fact, at, &in->model.facts) {
         if (!(at->flags & FILE_IS_HOT) || at->bytes || !S_ISREG (at->state.mode) ||
             direct_is_likely (in, &at->state) || (in->plan.is_once && (at->flags & FILE_IS_RACY)))
             continue;

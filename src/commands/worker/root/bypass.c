@@ -57,7 +57,7 @@ void bypass_note_fetch (const vroot *in, const node *file, uint64_t size, uint64
 
 void bypass_note_hit (const vroot *in, const node *file)
 {
-    input_history *job = file->fetched ? NULL : history_for (in, file);
+    input_history *job = backing_of (file)->fetched ? NULL : history_for (in, file);
     if (job)
         job->is_reused = true;
 }

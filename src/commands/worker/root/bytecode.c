@@ -18,7 +18,7 @@ static file_state key_of (const vroot *in, const char *package, const char *leaf
     char path[PATH_MAX];
     pxi_format (path, sizeof path, *leaf ? "%s/%.*s.py" : "%s", package, (int)strcspn (leaf, "."),
                 leaf);
-    const fact *source = table_find (&in->facts, path);
+    const fact *source = table_find (&in->model.facts, path);
     if (!source || !(source->flags & FILE_IS_SOFTWARE))
         return (file_state){0};
     file_state key = source->state;
@@ -29,7 +29,7 @@ static file_state key_of (const vroot *in, const char *package, const char *leaf
 void vroot_keep_bytecode (vroot *of)
 {
     uint8_t digest[BLOCK_DIGEST_SIZE];
-    PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
+    PXI_LIST_EACH_OF (node, at, in_model, &of->model.nodes) {
         const node *package = at->parent ? at->parent->parent : NULL;
         size_t size = at->state.size;
         if (!at->is_new || !package || !package->origin || !of->plan.ask ||
@@ -38,7 +38,7 @@ void vroot_keep_bytecode (vroot *of)
             continue;
         const file_state key = key_of (of, package->origin, at->leaf);
         char *bytes = key.mode ? malloc (size) : NULL;
-        if (bytes && !of->is_aborted && !content_read (of, at, bytes, &size, 0)) {
+        if (bytes && !of->model.is_aborted && !content_read (&of->model, at, bytes, &size, 0)) {
             blocks_put (of, &(record){.state = key, .bytes = bytes, .size = size}, true, digest);
             blocks_put (of,
                         &(record){.state = key_of (of, package->origin, ""),

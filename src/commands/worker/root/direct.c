@@ -23,10 +23,10 @@ bool direct_is_likely (const vroot *in, const file_state *state)
 
 void direct_close (node *file)
 {
-    n_kept -= file->direct != 0;
-    if (file->direct)
-        pxi_descriptor_close (file->direct);
-    file->direct = 0;
+    n_kept -= backing_of (file)->direct != 0;
+    if (backing_of (file)->direct)
+        pxi_descriptor_close (backing_of (file)->direct);
+    backing_of (file)->direct = 0;
 }
 
 static file_state state_of (int fd)
@@ -42,7 +42,7 @@ static int try_open (vroot *in, node *file)
     const file_state own = state_of (fd);
     if (own.inode == file->base.inode && own.mtime_ns == file->base.mtime_ns &&
         own.ctime_ns > file->base.ctime_ns && file->fact && file->fact->file == file)
-        refresh_check (in, file->fact);
+        refresh_check (&in->model, file->fact);
     return mounts_has_file (in->plan.mounts, file->origin, &own, &file->base)
                ? fd
                : pxi_descriptor_close (fd);
@@ -59,7 +59,7 @@ static int open_own (vroot *in, node *file)
         pxi_descriptor_close (open (directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
         fd = try_open (in, file);
     }
-    while (fd >= 0 && file_state_is_too_new (&file->base, root_now_ns (in)))
+    while (fd >= 0 && file_state_is_too_new (&file->base, model_stamp_ns (&in->model)))
         poll (NULL, 0, TOO_NEW_MS);
     return fd;
 }
@@ -74,20 +74,20 @@ static bool may_keep (const node *file)
 /* The descriptor is kept while the file is open, so the command reads on if the file is replaced. */
 bool direct_read (vroot *in, node *file, char *to, size_t size, uint64_t offset)
 {
-    if (!in->plan.mounts || file->is_unshared)
+    if (!in->plan.mounts || backing_of (file)->is_unshared)
         return false;
-    int fd = file->direct ? file->direct : open_own (in, file);
+    int fd = backing_of (file)->direct ? backing_of (file)->direct : open_own (in, file);
     const bool is_whole = fd > 0 && pxi_file_read_at (fd, to, size, (off_t)offset) == (ssize_t)size;
     const file_state after = state_of (fd);
     const bool holds = is_whole && after.inode == file->base.inode &&
                        after.size == file->base.size && after.mtime_ns == file->base.mtime_ns;
-    file->is_unshared = fd < 0 && !direct_is_likely (in, &file->base);
-    if (file->direct && !holds) {
+    backing_of (file)->is_unshared = fd < 0 && !direct_is_likely (in, &file->base);
+    if (backing_of (file)->direct && !holds) {
         direct_close (file);
-    } else if (!file->direct && holds && may_keep (file)) {
-        file->direct = fd;
+    } else if (!backing_of (file)->direct && holds && may_keep (file)) {
+        backing_of (file)->direct = fd;
         n_kept++;
-    } else if (!file->direct) {
+    } else if (!backing_of (file)->direct) {
         pxi_descriptor_close (fd);
     }
     return holds;

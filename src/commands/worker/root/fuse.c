@@ -217,9 +217,9 @@ static void on_lookup (fuse_req_t request, fuse_ino_t parent, const char *leaf)
         return;
     }
     bool is_final = false;
-    int error =
-        found ? 0
-              : tree_lookup (root_of (request), node_of (request, parent), leaf, &found, &is_final);
+    int error = found ? 0
+                      : tree_lookup (&root_of (request)->model, node_of (request, parent), leaf,
+                                     &found, &is_final);
     reuse_note_lookup (root_of (request), parent, leaf, error, found);
     reply_entry (request, error, found, is_final);
 }
@@ -227,14 +227,14 @@ static void on_lookup (fuse_req_t request, fuse_ino_t parent, const char *leaf)
 static void on_forget (fuse_req_t request, fuse_ino_t number, uint64_t n)
 {
     if (number != FUSE_ROOT_ID)
-        tree_forget (node_of (request, number), n);
+        tree_forget (&root_of (request)->model, node_of (request, number), n);
     fuse.reply_none (request);
 }
 
 static void on_getattr (fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file)
 {
     node *of = node_of (request, number);
-    appends_note_look (root_of (request), of, file != NULL);
+    appends_note_look (&root_of (request)->model, of, file != NULL);
     of->has_unseen_change = false;
     const struct stat status = status_of (root_of (request), of);
     fuse.reply_attr (request, &status, appends_is_watched (of) ? 0 : LONG_S);
@@ -255,7 +255,7 @@ static bool postpone_closing (fuse_req_t request, node *of)
         text_add (all, (const char *)&(closing){request, of}, sizeof (closing));
     errno = ENOMEM;
     if (all->failed)
-        root_fail (root_of (request));
+        model_fail (&root_of (request)->model);
     return all->size > size;
 }
 
@@ -281,9 +281,9 @@ void fuse_tend (vroot *in)
         fuse_serve_pending (in);
     for (size_t at = 0; at < size && in->session; at += sizeof (closing)) {
         node *directory = ((closing *)(void *)(in->closings.bytes + at))->directory;
-        TABLE_EACH (const name, entry, &directory->names) {
+        TABLE_EACH (const dentry, entry, &directory->names) {
             if (!is_pruned || (entry->node && entry->node->n_kernel))
-                root_abort_at (in, ABORT_UNSUPPORTED, directory, NULL);
+                model_abort_at (&in->model, ABORT_UNSUPPORTED, directory, NULL);
         }
     }
     if (in->session)
@@ -298,15 +298,15 @@ static void on_setattr (fuse_req_t request, fuse_ino_t number, struct stat *want
     int error = of->is_retired ? ESTALE : 0;
     const int64_t mtime_ns = file_state_of (wanted).mtime_ns;
     if (!error && (which & (FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID)))
-        error = groups_chown (in, of, which & FUSE_SET_ATTR_GID);
+        error = groups_chown (&in->model, of, which & FUSE_SET_ATTR_GID);
     if (!error && (which & FUSE_SET_ATTR_MODE))
-        error = tree_set_mode (in, of, wanted->st_mode);
+        error = tree_set_mode (&in->model, of, wanted->st_mode);
     if (!error && (which & FUSE_SET_ATTR_SIZE))
         error = !file && !(of->flags & FILE_MAY_WRITE)
                     ? EACCES
-                    : content_resize (in, of, (uint64_t)wanted->st_size);
+                    : content_resize (&in->model, of, (uint64_t)wanted->st_size);
     else if (!error && (which & FUSE_SET_ATTR_MTIME))
-        error = tree_set_time (in, of, which & FUSE_SET_ATTR_MTIME_NOW ? NULL : &mtime_ns);
+        error = tree_set_time (&in->model, of, which & FUSE_SET_ATTR_MTIME_NOW ? NULL : &mtime_ns);
     if (!error && (which & FUSE_SET_ATTR_ATIME)) {
         of->has_atime = !(which & FUSE_SET_ATTR_ATIME_NOW);
         of->atime_ns = file_state_of (&(struct stat){.st_mtim = wanted->st_atim}).mtime_ns;
@@ -333,7 +333,7 @@ static void on_readlink (fuse_req_t request, fuse_ino_t number)
 
 static void on_statfs (fuse_req_t request, fuse_ino_t number)
 {
-    const disk_state *disk = &root_of (request)->disk;
+    const disk_state *disk = &root_of (request)->model.disk;
     fuse.reply_statfs (request, &(struct statvfs){.f_bsize = disk->block_size,
                                                   .f_frsize = disk->block_size,
                                                   .f_blocks = disk->n_blocks,
@@ -358,9 +358,8 @@ static void make (fuse_req_t request, fuse_ino_t parent, const char *leaf, mode_
 {
     node *made = NULL;
     vroot *in = root_of (request);
-    int error = S_ISCHR (mode) || S_ISBLK (mode)
-                    ? root_abort_at (in, ABORT_SPECIAL, node_of (request, parent), leaf)
-                    : tree_make (in, node_of (request, parent), leaf, mode, target, O_EXCL, &made);
+    const int error =
+        tree_make (&in->model, node_of (request, parent), leaf, mode, target, O_EXCL, &made);
     reply_entry (request, error, made, !in->plan.is_persistent);
 }
 
@@ -384,13 +383,15 @@ static void on_link (fuse_req_t request, fuse_ino_t number, fuse_ino_t parent, c
 {
     vroot *in = root_of (request);
     node *old = node_of (request, number);
-    int error = old->is_retired ? ESTALE : tree_link (in, old, node_of (request, parent), leaf);
+    int error =
+        old->is_retired ? ESTALE : tree_link (&in->model, old, node_of (request, parent), leaf);
     reply_entry (request, error, old, !in->plan.is_persistent);
 }
 
 static void on_remove (fuse_req_t request, fuse_ino_t parent, const char *leaf)
 {
-    fuse.reply_err (request, tree_remove (root_of (request), node_of (request, parent), leaf));
+    fuse.reply_err (request,
+                    tree_remove (&root_of (request)->model, node_of (request, parent), leaf));
 }
 
 static void on_rename (fuse_req_t request, fuse_ino_t parent, const char *leaf,
@@ -399,9 +400,9 @@ static void on_rename (fuse_req_t request, fuse_ino_t parent, const char *leaf,
     vroot *in = root_of (request);
     node *from = node_of (request, parent);
     fuse.reply_err (request, flags & ~(unsigned)RENAME_NOREPLACE
-                                 ? root_abort_at (in, ABORT_UNSUPPORTED, from, leaf)
-                                 : tree_rename (in, from, leaf, node_of (request, new_parent),
-                                                new_leaf, !flags));
+                                 ? model_abort_at (&in->model, ABORT_UNSUPPORTED, from, leaf)
+                                 : tree_rename (&in->model, from, leaf,
+                                                node_of (request, new_parent), new_leaf, !flags));
 }
 
 /* ---- directories ------------------------------------------------------------------------------ */
@@ -426,14 +427,14 @@ static void on_opendir (fuse_req_t request, fuse_ino_t number, struct fuse_file_
     listing *made = may_read ? calloc (1, sizeof *made) : NULL;
     if (made) {
         pxi_list_add_last (&root_of (request)->listings, &made->in_root);
-        made->may_be_import = listings_is_import (root_of (request), node_of (request, number));
+        made->may_be_import = caller_is_importing (root_of (request), node_of (request, number));
         enum { CACHE_LISTING = FOPEN_KEEP_CACHE | 1 << 3 };
         const struct fuse_open_out reply = {
             .fh = (uintptr_t)made,
-            .open_flags = node_of (request, number)->is_lower ? CACHE_LISTING : 0};
+            .open_flags = backing_of (node_of (request, number))->is_lower ? CACHE_LISTING : 0};
         fuse.reply_buf (request, (const char *)&reply, sizeof reply);
     } else {
-        fuse.reply_err (request, may_read ? root_fail (root_of (request)) : EACCES);
+        fuse.reply_err (request, may_read ? model_fail (&root_of (request)->model) : EACCES);
     }
 }
 
@@ -446,20 +447,18 @@ static void on_readdir (fuse_req_t request, fuse_ino_t number, size_t size, off_
     text *all = &handle->names;
     char *reply = malloc (size);
     size_t filled = 0;
-    int error = reply ? 0 : root_fail (in);
+    int error = reply ? 0 : model_fail (&in->model);
     if (!error && !offset) {
         all->size = 0;
         text_add (all, "\4.\0\4..", sizeof "\4.\0\4..");
         node *directory = node_of (request, number);
-        if (!handle->may_be_import)
-            listings_prepare (in, directory);
-        error = (directory->is_lower ? overlay_list (in, directory, all)
-                                     : tree_list (in, directory, all));
-        error = error ? error : listings_show (in, directory, handle->may_be_import);
+        error = backing_of (directory)->is_lower
+                    ? overlay_list (in, directory, all)
+                    : listings_read (&in->model, directory, handle->may_be_import, all);
     }
     for (size_t at = (size_t)offset, n; !error && at + 1 < all->size; filled += n) {
         const char *listed = all->bytes + at;
-        const name *known = table_find (&node_of (request, number)->names, listed + 1);
+        const dentry *known = table_find (&node_of (request, number)->names, listed + 1);
         const struct stat status = {.st_ino = known && known->node && !known->is_stale
                                                   ? fuse_inode (in, known->node)
                                                   : (uint32_t)UNKNOWN_INODE,
@@ -488,9 +487,7 @@ static void on_releasedir (fuse_req_t request, fuse_ino_t number, struct fuse_fi
 /* Count an open file, and return its handle: whether it can be mapped for writing. */
 static bool count_open (vroot *in, node *of, int flags)
 {
-    bool is_mappable = (flags & O_ACCMODE) == O_RDWR;
-    of->n_open++;
-    of->n_mappable += is_mappable;
+    const bool is_mappable = content_note_opened (of, flags);
     in->n_mappable += is_mappable;
     return is_mappable;
 }
@@ -507,13 +504,8 @@ static void on_create (fuse_req_t request, fuse_ino_t parent, const char *leaf, 
 {
     node *made;
     vroot *in = root_of (request);
-    node *directory = node_of (request, parent);
-    const int flags = appends_is_for_lock (in, file->flags) ? O_WRONLY | O_APPEND : file->flags;
-    if (mode & (S_ISUID | S_ISGID)) {
-        fuse.reply_err (request, root_abort_at (in, ABORT_UNSUPPORTED, directory, leaf));
-        return;
-    }
-    int error = tree_make (in, directory, leaf, mask (request, parent, mode), NULL, flags, &made);
+    const int error = content_create (&in->model, node_of (request, parent), leaf,
+                                      mask (request, parent, mode), file->flags, &made);
     if (error) {
         fuse.reply_err (request, error);
         return;
@@ -521,7 +513,6 @@ static void on_create (fuse_req_t request, fuse_ino_t parent, const char *leaf, 
     struct fuse_entry_param entry =
         entry_of (in, made, !in->plan.is_persistent && !made->only_appends);
     entry.attr_timeout = made->only_appends ? 0 : LONG_S;
-    appends_note_open (in, made);
     file->fh = count_open (in, made, file->flags);
     file->direct_io = writes_directly (file->flags);
     file->keep_cache = true;
@@ -532,7 +523,7 @@ static void on_open (fuse_req_t request, fuse_ino_t number, struct fuse_file_inf
 {
     vroot *in = root_of (request);
     node *of = node_of (request, number);
-    int error = is_of_proxy (request) ? 0 : content_open (in, of, file->flags);
+    int error = is_of_proxy (request) ? 0 : content_open (&in->model, of, file->flags);
     if (error) {
         fuse.reply_err (request, error);
         return;
@@ -540,8 +531,6 @@ static void on_open (fuse_req_t request, fuse_ino_t number, struct fuse_file_inf
     if ((file->flags & O_APPEND) ||
         of->is_lock_target) /* so that a look at the size comes to on_getattr () */
         fuse_invalidate (in, of);
-    if ((file->flags & O_APPEND) && (file->flags & O_ACCMODE) == O_RDWR)
-        tree_observe (of, 0);
     enum { NO_FLUSH = 1 << 5 /* kernels before 5.16 ignore it */ };
     /* A flush only releases locks. Those on a file that nobody may change can wait for its release. */
     const struct fuse_open_out reply = {
@@ -557,10 +546,10 @@ static void on_read (fuse_req_t request, fuse_ino_t number, size_t size, off_t o
 {
     char *bytes = malloc (size + 1);
     if ((file->flags & O_ACCMODE) != O_WRONLY && node_of (request, number)->cut)
-        live_note_read (root_of (request), node_of (request, number));
-    int error = bytes ? content_read (root_of (request), node_of (request, number), bytes, &size,
-                                      (uint64_t)offset)
-                      : root_fail (root_of (request));
+        live_note_read (&root_of (request)->model, node_of (request, number));
+    int error = bytes ? content_read (&root_of (request)->model, node_of (request, number), bytes,
+                                      &size, (uint64_t)offset)
+                      : model_fail (&root_of (request)->model);
     if (error)
         fuse.reply_err (request, error);
     else
@@ -571,12 +560,12 @@ static void on_read (fuse_req_t request, fuse_ino_t number, size_t size, off_t o
 static void on_write (fuse_req_t request, fuse_ino_t number, const char *bytes, size_t size,
                       off_t offset, struct fuse_file_info *file)
 {
-    root_of (request)->has_synced |=
+    root_of (request)->model.has_synced |=
         (file->flags & O_DSYNC) != 0; /* no fsync follows a direct write */
     write_kind kind = file->writepage          ? WRITING_PAGES
                       : file->flags & O_APPEND ? WRITING_AT_END
                                                : WRITING_BYTES;
-    int error = content_write (root_of (request), node_of (request, number), bytes, size,
+    int error = content_write (&root_of (request)->model, node_of (request, number), bytes, size,
                                (uint64_t)offset, kind);
     if (error)
         fuse.reply_err (request, error);
@@ -592,24 +581,24 @@ static void on_fallocate (fuse_req_t request, fuse_ino_t number, int mode, off_t
     enum { ZEROES = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE };
     uint64_t end = (uint64_t)offset + (uint64_t)size;
     int error = mode & ~(FALLOC_FL_KEEP_SIZE | ZEROES)
-                    ? root_abort_at (in, ABORT_UNSUPPORTED, of, NULL)
-                : mode & ZEROES ? content_zero (in, of, (uint64_t)offset, end)
+                    ? model_abort_at (&in->model, ABORT_UNSUPPORTED, of, NULL)
+                : mode & ZEROES ? content_zero (&in->model, of, (uint64_t)offset, end)
                                 : 0;
     if ((mode & FALLOC_FL_KEEP_SIZE) || end < of->state.size)
         end = of->state.size; /* the time changes in any case */
-    fuse.reply_err (request, error ? error : content_resize (in, of, end));
+    fuse.reply_err (request, error ? error : content_resize (&in->model, of, end));
 }
 
 static void on_fsync (fuse_req_t request, fuse_ino_t number, int only_data,
                       struct fuse_file_info *file)
 {
-    root_of (request)->has_synced |= !is_of_proxy (request);
+    root_of (request)->model.has_synced |= !is_of_proxy (request);
     fuse.reply_err (request, 0);
 }
 
 static void on_flush (fuse_req_t request, fuse_ino_t number, struct fuse_file_info *file)
 {
-    locks_release (root_of (request), node_of (request, number), file->lock_owner);
+    locks_release (&root_of (request)->model, node_of (request, number), file->lock_owner);
     fuse.reply_err (request, 0);
 }
 
@@ -618,18 +607,12 @@ static void on_release (fuse_req_t request, fuse_ino_t number, struct fuse_file_
     vroot *in = root_of (request);
     node *of = node_of (request, number);
     const struct fuse_release_in *sent = (const void *)(head_of (request) + 1);
-    of->n_mappable -= sent->fh != 0;
     in->n_mappable -= sent->fh != 0;
-    if (!--of->n_open) {
-        locks_release (in, of, LOCKS_ANY_OWNER);
-        refresh_close (in, of);
-        content_close (in, of);
-        in->live.has_closed |= of->is_selected;
-    } else if (sent->release_flags & FUSE_RELEASE_FLOCK_UNLOCK) {
-        locks_release (in, of, sent->lock_owner);
-    }
-    if (!of->n_open && !of->state.n_links)
-        content_drop (in, of);
+    content_close (&in->model, of, sent->fh != 0);
+    if (!of->n_open)
+        storage_close (in, of);
+    else if (sent->release_flags & FUSE_RELEASE_FLOCK_UNLOCK)
+        locks_release (&in->model, of, sent->lock_owner);
     fuse.reply_err (request, 0);
 }
 
@@ -653,7 +636,7 @@ static void lock (fuse_req_t request, fuse_ino_t number, const lock_request *ask
 {
     const lock_call call = {
         .request = request, .file = node_of (request, number), .asked = *asked, .waits = waits};
-    int error = locks_call (root_of (request), &call);
+    int error = lock_queue_add (root_of (request), &call);
     if (error != LOCKS_WAITS)
         fuse_answer_lock (&call, error);
 }
@@ -705,7 +688,7 @@ static void reply_xattr (fuse_req_t request, int error, text *found, size_t size
 {
     errno = ENOMEM;
     if (found->failed)
-        error = root_fail (root_of (request));
+        error = model_fail (&root_of (request)->model);
     if (error || (size && size < found->size))
         fuse.reply_err (request, error ? error : ERANGE);
     else if (size)
@@ -718,27 +701,29 @@ static void reply_xattr (fuse_req_t request, int error, text *found, size_t size
 static void on_getxattr (fuse_req_t request, fuse_ino_t number, const char *key, size_t size)
 {
     text value = {0};
-    reply_xattr (request, xattrs_get (root_of (request), node_of (request, number), key, &value),
+    reply_xattr (request,
+                 xattrs_get (&root_of (request)->model, node_of (request, number), key, &value),
                  &value, size);
 }
 
 static void on_listxattr (fuse_req_t request, fuse_ino_t number, size_t size)
 {
     text keys = {0};
-    reply_xattr (request, xattrs_list (root_of (request), node_of (request, number), &keys), &keys,
-                 size);
+    reply_xattr (request, xattrs_list (&root_of (request)->model, node_of (request, number), &keys),
+                 &keys, size);
 }
 
 static void on_setxattr (fuse_req_t request, fuse_ino_t number, const char *key, const char *value,
                          size_t size, int flags)
 {
-    fuse.reply_err (request, xattrs_set (root_of (request), node_of (request, number), key, value,
-                                         size, flags));
+    fuse.reply_err (request, xattrs_set (&root_of (request)->model, node_of (request, number), key,
+                                         value, size, flags));
 }
 
 static void on_removexattr (fuse_req_t request, fuse_ino_t number, const char *key)
 {
-    fuse.reply_err (request, xattrs_remove (root_of (request), node_of (request, number), key));
+    fuse.reply_err (request,
+                    xattrs_remove (&root_of (request)->model, node_of (request, number), key));
 }
 
 /* ---- the session ------------------------------------------------------------------------------ */
@@ -799,7 +784,7 @@ bool fuse_begin (vroot *in)
 static void process (vroot *in, size_t size)
 {
     in->n_requests++;
-    in->caller = ((const struct fuse_in_header *)in->buffer)->pid;
+    in->model.caller = ((const struct fuse_in_header *)in->buffer)->pid;
     fuse.session_process_buf (in->session, &(struct fuse_buf){.size = size, .mem = in->buffer});
 }
 
@@ -831,7 +816,7 @@ static bool process_init (vroot *in, size_t size)
             reply.init.flags |= HANDLE_KILLPRIV_V2;
         if (dup3 (device, in->fuse, O_CLOEXEC) < 0 || n <= 0 ||
             write (device, &reply, (size_t)n) != n)
-            root_fail (in);
+            model_fail (&in->model);
     }
     pxi_descriptor_close (device);
     pxi_descriptor_close (ends[0]);
@@ -855,7 +840,8 @@ bool fuse_serve (vroot *in)
 void fuse_serve_pending (vroot *in)
 {
     enum { REQUESTS_MAX = 1024 }; /* threads of the command may never stop */
-    for (int n = 0; n < REQUESTS_MAX && in->session && !in->is_aborted && fuse_serve (in); n++)
+    for (int n = 0; n < REQUESTS_MAX && in->session && !in->model.is_aborted && fuse_serve (in);
+         n++)
         continue;
 }
 
@@ -863,7 +849,8 @@ static bool was_small_write (const vroot *in)
 {
     enum { SMALL_BYTES = 32 << 10 };
     const struct fuse_in_header *head = in->buffer;
-    return in->session && !in->is_aborted && head->opcode == FUSE_WRITE && head->len < SMALL_BYTES;
+    return in->session && !in->model.is_aborted && head->opcode == FUSE_WRITE &&
+           head->len < SMALL_BYTES;
 }
 
 /* Waking this thread costs more than a write, so it spins for the next one. That fails if the command computes between
@@ -896,7 +883,7 @@ void fuse_serve_burst (vroot *in)
 
 void fuse_end (vroot *in)
 {
-    locks_refuse_all (in);
+    lock_queue_refuse_all (in);
     answer_closings (in, in->closings.size);
     if (in->session)
         fuse.session_destroy (in->session); /* which closes the descriptor */

@@ -362,7 +362,7 @@ static bool hear_report (vroot *in, int socket, report *last)
     if (told.step == STEP_BIND && !told.error)
         in->mount = pxi_attached (&header);
     if (told.step == STEP_FILTER) {
-        in->serves_acls |= header.msg_controllen && root_has_linux ("5.5");
+        in->model.serves_acls |= header.msg_controllen && root_has_linux ("5.5");
         in->listener = pxi_attached (&header);
         reuse_end_recording (in);
     }
@@ -370,7 +370,7 @@ static bool hear_report (vroot *in, int socket, report *last)
     if ((header.msg_flags & MSG_CTRUNC) ||
         (told.step == STEP_MOUNT && !told.error &&
          ((in->fuse = pxi_attached (&header)) < 0 || !fuse_begin (in))))
-        root_fail (in);
+        model_fail (&in->model);
     return true;
 }
 
@@ -383,7 +383,7 @@ static int adopt (vroot *in, pxi_child *child, pid_t pid)
         return error;
     setpgid (pid, pid);
     in->pid = pid;
-    if (in->is_aborted)
+    if (in->model.is_aborted)
         kill (pid, SIGKILL);
     return 0;
 }
@@ -424,7 +424,7 @@ static report start_again (vroot *in, const vroot_program *program, int mount_ns
         reap (plan.pid);
     errno = error;
     if (error)
-        root_fail (in);
+        model_fail (&in->model);
     return last;
 }
 
@@ -442,7 +442,7 @@ pid_t vroot_start (vroot *of, const vroot_program *program, pxi_child *child, in
         last = start_new (of, program, child);
     }
     *error = last.step == STEP_PROGRAM ? last.error : 0;
-    if (of->pid && (last.step >= STEP_FILTER || (of->is_aborted && !*of->fault)))
+    if (of->pid && (last.step >= STEP_FILTER || (of->model.is_aborted && !*of->fault)))
         return of->pid;
     fuse_end (of);
     int signal = reap (of->pid);

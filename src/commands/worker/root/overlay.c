@@ -43,7 +43,7 @@ enum { DEPTH_MAX = 8, AUTOFS_MAGIC = 0x187, TREE_CLONE = 1 };
 
 static bool ask (void *context, const text *requests, record_reader *reply)
 {
-    return root_ask (context, requests, reply);
+    return model_ask (&((vroot *)context)->model, requests, reply);
 }
 
 static misses misses_of (vroot *in)
@@ -62,13 +62,13 @@ bool overlay_note_miss (vroot *in, const char *path)
     const misses all = misses_of (in);
     if (overlay_is_observing (in) && in->plan.ask && !misses_note (&all, path, &cause))
         vroot_abort (in, cause, path);
-    return !in->is_aborted;
+    return !in->model.is_aborted;
 }
 
 bool overlay_has_name (const vroot *in, const node *parent, const char *leaf)
 {
-    return parent->is_lower ||
-           (parent == in->top && in->mount < 0 && (!strcmp (leaf, LOWER) || !strcmp (leaf, UPPER)));
+    return backing_of (parent)->is_lower || (parent == in->model.top && in->mount < 0 &&
+                                             (!strcmp (leaf, LOWER) || !strcmp (leaf, UPPER)));
 }
 
 void overlay_find_watched (vroot *in)
@@ -105,7 +105,7 @@ int overlay_lookup (vroot *in, const node *parent, const char *leaf, node **foun
 {
     char key[PATH_MAX];
     struct stat status = {.st_mode = S_IFDIR};
-    if (!parent->is_lower)
+    if (!backing_of (parent)->is_lower)
         strcpy (key, strcmp (leaf, UPPER) ? "" : UPPER_MARK);
     else if (pxi_format (key, sizeof key, "%s/%s", table_key (parent), leaf) >= PATH_MAX)
         return 0;
@@ -117,15 +117,17 @@ int overlay_lookup (vroot *in, const node *parent, const char *leaf, node **foun
         return errno != ENOENT || is_upper || overlay_note_miss (in, path) ? 0 : EIO;
     if (!S_ISDIR (status.st_mode))
         return 0;
-    if (!(*found = table_get (&in->lower, key, sizeof **found)))
-        return root_fail (in);
-    if (!(*found)->is_lower)
-        **found = (node){.number = UINT32_MAX - in->lower.n,
-                         .state = {.mode = S_IFDIR | 0755,
-                                   .n_links = 2,
-                                   .mtime_ns = file_state_of (&status).mtime_ns},
-                         .flags = FILE_MAY_READ | FILE_MAY_EXECUTE,
-                         .is_lower = true};
+    backing *made = table_get (&in->lower, key, sizeof *made);
+    if (!made)
+        return model_fail (&in->model);
+    if (!made->is_lower)
+        *made = (backing){.node = {.number = UINT32_MAX - in->lower.n,
+                                   .state = {.mode = S_IFDIR | 0755,
+                                             .n_links = 2,
+                                             .mtime_ns = file_state_of (&status).mtime_ns},
+                                   .flags = FILE_MAY_READ | FILE_MAY_EXECUTE},
+                          .is_lower = true};
+    *found = &made->node;
     return 0;
 }
 
@@ -134,9 +136,9 @@ int overlay_list (vroot *in, const node *directory, text *to)
     const misses all = misses_of (in);
     const char *path = table_key (directory);
     if (*path == '/' && in->plan.ask && !misses_list (&all, path, to))
-        return root_abort_path (in, ABORT_CHANGED, path);
+        return model_abort (&in->model, ABORT_CHANGED, path);
     errno = ENOMEM;
-    return to->failed ? root_fail (in) : 0;
+    return to->failed ? model_fail (&in->model) : 0;
 }
 
 void overlay_tell_unobserved (vroot *in)
@@ -145,7 +147,7 @@ void overlay_tell_unobserved (vroot *in)
     record_add (&request, &(record){RECORD_NOTICE, NOTICE_UNOBSERVED,
                                     .path = in->unobserved ? in->writable.bytes + in->unobserved - 1
                                                            : "/usr"});
-    refresh_ask (in, &request);
+    refresh_ask (&in->model, &request);
 }
 
 /* The lookups that make the mount are not the command's. */
@@ -227,7 +229,7 @@ void overlay_choose_writable (vroot *in)
     free (found.bytes);
     errno = ENOMEM;
     if (in->writable.failed)
-        root_fail (in);
+        model_fail (&in->model);
 }
 
 /* ---- in the child ----------------------------------------------------------------------------- */

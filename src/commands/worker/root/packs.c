@@ -19,7 +19,7 @@ typedef struct fetch {
 
 uint64_t vroot_next_pack (const vroot *of)
 {
-    return of && !of->plan.mounts && !of->plan.is_once ? 1 + of->referral.end : 0;
+    return of && !of->plan.mounts && !of->plan.is_once ? 1 + of->model.referral.end : 0;
 }
 
 static int ask_next (void *context, const void **bytes, size_t *size)
@@ -38,7 +38,7 @@ static void take_pack (void *context, const void *bytes, size_t size)
     const bool is_fresh = of->to.first + of->n_taken++ >= of->to.fresh;
     record told;
     for (record_reader from = records_of (bytes, size); record_next (&from, &told);) {
-        fact *known = table_get (&of->in->facts, told.path, sizeof *known);
+        fact *known = table_get (&of->in->model.facts, told.path, sizeof *known);
         if (known && told.kind == RECORD_BLOCK && blocks_put (of->in, &told, false, digest))
             told = (record){RECORD_DIGEST, 0,      told.offset,  told.state,
                             told.path,     digest, sizeof digest};
@@ -47,16 +47,16 @@ static void take_pack (void *context, const void *bytes, size_t size)
         else if (known && is_fresh &&
                  (told.kind == RECORD_FILE ? !known->is_known && !known->view.is_renewed
                                            : told.kind == RECORD_LISTING && !known->listing.bytes))
-            catalog_learn_one (of->in, &told);
+            catalog_learn_one (&of->in->model, &told);
     }
 }
 
 bool packs_follow (vroot *in)
 {
-    fetch all = {in, .to = in->referral};
-    if (all.to.first >= all.to.end || in->is_aborted)
+    fetch all = {in, .to = in->model.referral};
+    if (all.to.first >= all.to.end || in->model.is_aborted)
         return false;
-    in->referral.first = all.to.end;
+    in->model.referral.first = all.to.end;
     poll (NULL, 0, (int)(all.to.wait_ns / PXI_MS));
     px_task_ask_shared (in->plan.task, PX_ASK_AHEAD_MAX, ask_next, take_pack, &all);
     return true;
@@ -65,7 +65,7 @@ bool packs_follow (vroot *in)
 /* A digest is used only while it is wanted, and a grant only until it has failed. */
 bool packs_answer (vroot *in, const record *wanted, text *reply)
 {
-    const fact *known = table_find (&in->facts, wanted->path);
+    const fact *known = table_find (&in->model.facts, wanted->path);
     record told, best = {0};
     for (record_reader from = known ? records_of (known->offers.bytes, known->offers.size)
                                     : (record_reader){0};

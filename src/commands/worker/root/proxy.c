@@ -56,6 +56,6 @@ bool proxy_run (vroot *in, proxy_fn *call, void *context)
     in->proxy = 0;
     pxi_descriptor_close (made.done);
     if ((errno = error ? error : made.error))
-        root_fail (in);
-    return !in->is_aborted;
+        model_fail (&in->model);
+    return !in->model.is_aborted;
 }

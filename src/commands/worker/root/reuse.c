@@ -86,12 +86,12 @@ static struct {
 
 uint64_t reuse_id (const node *of)
 {
-    return of && of->fixed_id ? of->fixed_id : (uintptr_t)of;
+    return of && backing_of (of)->fixed_id ? backing_of (of)->fixed_id : (uintptr_t)of;
 }
 
 node *reuse_node (const vroot *in, uint64_t id)
 {
-    return id == TOP_ID ? in->top
+    return id == TOP_ID ? in->model.top
            : id <= TOP_ID + FIXED_MAX
                ? ((fixed *)(void *)in->reuse->fixed.bytes)[id - TOP_ID - 1].node
                : (node *)(uintptr_t)id;
@@ -122,7 +122,7 @@ static bool can_be_fixed (const node *of)
 void reuse_note_lookup (vroot *in, uint64_t parent, const char *leaf, int error, node *found)
 {
     reuse *of = in->reuse;
-    if (!of || !of->is_recording || (!error && found && found->fixed_id))
+    if (!of || !of->is_recording || (!error && found && backing_of (found)->fixed_id))
         return;
     const size_t n = of->fixed.size / sizeof (fixed);
     of->is_unfit |= error || n == FIXED_MAX || parent > TOP_ID + FIXED_MAX || !can_be_fixed (found);
@@ -133,7 +133,7 @@ void reuse_note_lookup (vroot *in, uint64_t parent, const char *leaf, int error,
     text_add (&of->fixed, (const char *)&made, sizeof made);
     of->is_unfit = of->fixed.failed;
     if (found && !of->is_unfit)
-        found->fixed_id = (uint32_t)n + TOP_ID + 1;
+        backing_of (found)->fixed_id = (uint32_t)n + TOP_ID + 1;
 }
 
 /* Repeat the lookups in a new tree. False: the mount does not fit. */
@@ -145,12 +145,12 @@ static bool replay (vroot *in)
         node *found = NULL;
         bool is_final;
         id++;
-        if (tree_lookup (in, reuse_node (in, at->parent), at->leaf, &found, &is_final) ||
+        if (tree_lookup (&in->model, reuse_node (in, at->parent), at->leaf, &found, &is_final) ||
             !can_be_fixed (found) || !has_shape (found, at->shape))
             return false;
         if (!(at->node = found))
             continue;
-        found->fixed_id = id;
+        backing_of (found)->fixed_id = id;
         found->n_kernel = at->n_kernel;
         if (!found->is_of_host)
             fuse_invalidate_all (in, found);
@@ -163,13 +163,14 @@ static bool is_pristine (const vroot *in)
 {
     EACH_FIXED (at, in->reuse)
     {
-        const name *entry = table_find (&reuse_node (in, at->parent)->names, at->leaf);
+        const dentry *entry = table_find (&reuse_node (in, at->parent)->names, at->leaf);
         if (at->node && (!entry || entry->node != at->node || entry->is_changed))
             return false;
         at->n_kernel = at->node ? at->node->n_kernel : 0;
     }
-    return pxi_list_is_empty (&in->retired) &&
-           !PXI_LIST_FIND (node, at, in_root, &in->nodes, at->n_kernel && !at->fixed_id);
+    return pxi_list_is_empty (&in->model.retired) &&
+           !PXI_LIST_FIND (node, at, in_model, &in->model.nodes,
+                           at->n_kernel && !backing_of (at)->fixed_id);
 }
 
 /* ---- the thread ------------------------------------------------------------------------------- */
@@ -331,9 +332,9 @@ static bool drop_caches (vroot *in)
 {
     bool is_pruned = false;
     const int top = in->mount, settings = in->reuse->fds[REUSE_SETTINGS];
-    bool may_be_dirty = in->changes.size;
+    bool may_be_dirty = in->model.changes.size;
     fuse_serve_pending (in);
-    PXI_LIST_EACH_OF (const node, at, in_root, &in->nodes) {
+    PXI_LIST_EACH_OF (const node, at, in_model, &in->model.nodes) {
         if (at->n_open)
             return false;
         may_be_dirty |= at->has_scratch || at->is_published;
@@ -345,23 +346,23 @@ static bool drop_caches (vroot *in)
         prune (&is_pruned, settings);
     in->mount = top;
     fuse_serve_pending (in);
-    return is_pruned && in->session && !in->is_aborted;
+    return is_pruned && in->session && !in->model.is_aborted;
 }
 
 static bool has_no_process (const vroot *in)
 {
     struct pollfd users = {.fd = in->listener};
-    return in->serves_acls &&
+    return in->model.serves_acls &&
            (in->listener < 0 || (poll (&users, 1, 0) == 1 && (users.revents & POLLHUP)));
 }
 
 bool reuse_prepare (vroot *in)
 {
     reuse *of = in->reuse;
-    if (!of || of->is_unfit || in->is_aborted || !in->session || in->n_nodes > NODES_MAX ||
-        !has_no_process (in))
+    if (!of || of->is_unfit || in->model.is_aborted || !in->session ||
+        in->model.n_nodes > NODES_MAX || !has_no_process (in))
         return false;
-    in->plan.ask = NULL; /* the command is over */
+    in->plan.ask = in->model.plan.ask = NULL; /* the command is over */
     in->pid = 0;
     return drop_caches (in) && pxi_list_is_empty (&in->listings) && is_pristine (in) &&
            (of->has_thread || start_thread (of));
@@ -398,8 +399,8 @@ void reuse_end (vroot *in)
     if (!of)
         return;
     in->reuse = NULL;
-    PXI_LIST_EACH_OF (node, at, in_root, &in->nodes)
-        at->fixed_id = 0;
+    PXI_LIST_EACH_OF (node, at, in_model, &in->model.nodes)
+        backing_of (at)->fixed_id = 0;
     for (int i = 0; i < REUSE_FDS; i++)
         pxi_descriptor_close (of->fds[i]);
     if (!of->has_thread) {

@@ -1,3 +1,4 @@
+/* The life of a virtual root, and the functions through which its file model reaches this host. */
 #include <errno.h>
 #include <ftw.h>
 #include <signal.h>
@@ -12,6 +13,7 @@
 #include "commands/policy/outage.h"
 #include "commands/protocol/protocol.h"
 #include "commands/worker/misses.h"
+#include "commands/worker/patterns.h"
 #include "commands/worker/root/state.h"
 
 enum { DEPTH_MAX = 4 };
@@ -20,18 +22,12 @@ enum { DEPTH_MAX = 4 };
 
 void vroot_abort (vroot *of, abort_cause cause, const char *path)
 {
-    if (!of->is_aborted) {
-        of->cause = cause;
-        pxi_format (of->path, sizeof of->path, "%s", record_path_is_valid (path) ? path : "/");
-    }
-    of->is_aborted = true;
-    if (of->pid)
-        kill (-of->pid, SIGKILL);
+    model_abort (&of->model, cause, path);
 }
 
 bool vroot_is_aborted (const vroot *of)
 {
-    return of && of->is_aborted;
+    return of && of->model.is_aborted;
 }
 
 bool vroot_borrows (const vroot *of)
@@ -44,19 +40,6 @@ const char *vroot_fault (const vroot *of)
     return of ? of->fault : "";
 }
 
-int root_abort_path (vroot *in, abort_cause cause, const char *path)
-{
-    vroot_abort (in, cause, path);
-    return EIO;
-}
-
-int root_abort_at (vroot *in, abort_cause cause, const node *at, const char *leaf)
-{
-    char path[PATH_MAX];
-    return root_abort_path (in, cause,
-                            tree_path (in, (node *)(uintptr_t)at, leaf, path) ? path : "/");
-}
-
 void vroot_explain (int error, char why[PX_WHY_SIZE])
 {
     if (error == ENOSPC || error == EDQUOT)
@@ -67,39 +50,10 @@ void vroot_explain (int error, char why[PX_WHY_SIZE])
         pxi_format (why, PX_WHY_SIZE, COMMAND_CANNOT_STORE, strerror (error));
 }
 
-int root_fail (vroot *in)
-{
-    if (!in->is_aborted)
-        vroot_explain (errno, in->fault);
-    vroot_abort (in, ABORT_UNSUPPORTED, "/");
-    return EIO;
-}
-
 bool root_has_linux (const char *version)
 {
     struct utsname system;
     return uname (&system) == 0 && strverscmp (system.release, version) >= 0;
-}
-
-int64_t root_now_ns (const vroot *in)
-{
-    return (int64_t)pxi_clock_unix_ns () + in->skew_ns;
-}
-
-bool root_ask (vroot *in, const text *requests, record_reader *reply)
-{
-    errno = ENOMEM;
-    if (requests->failed)
-        root_fail (in);
-    else if (!in->is_aborted && !in->plan.ask (in->plan.context, requests, reply))
-        vroot_abort (in, ABORT_CHANGED, "/");
-    record turn;
-    if (!in->is_aborted && record_next (reply, &turn))
-        in->view.turn = turn.flags;
-    record_reader rest = in->is_aborted ? (record_reader){0} : *reply;
-    if (record_next (&rest, &turn) && turn.kind == RECORD_PACKS)
-        memcpy (&in->referral, turn.bytes, sizeof in->referral);
-    return !in->is_aborted;
 }
 
 /* ---- waiting ---------------------------------------------------------------------------------- */
@@ -126,7 +80,7 @@ void vroot_serve (vroot *of, const struct pollfd fds[VROOT_FDS])
 
 bool vroot_has_changes (const vroot *of)
 {
-    return of->changes.size != 0;
+    return of->model.changes.size != 0;
 }
 
 uint64_t vroot_count_requests (const vroot *of)
@@ -136,25 +90,25 @@ uint64_t vroot_count_requests (const vroot *of)
 
 uint64_t vroot_due_ns (const vroot *of)
 {
-    if (!of || of->is_aborted)
+    if (!of || of->model.is_aborted)
         return UINT64_MAX;
-    return of->view.is_refresh_due || of->view.has_stale_pages || of->closings.size
+    return of->model.view.is_refresh_due || of->model.view.has_stale_pages || of->closings.size
                ? 0
-               : locks_due_ns (of);
+               : lock_queue_due_ns (of);
 }
 
 void vroot_tend (vroot *of)
 {
-    if (!of || of->is_aborted)
+    if (!of || of->model.is_aborted)
         return;
-    refresh_tend (of);
-    locks_tend (of);
+    refresh_tend (&of->model);
+    lock_queue_tend (of);
     fuse_tend (of);
 }
 
 bool vroot_must_settle (const vroot *of)
 {
-    return of && of->must_settle && !of->is_aborted;
+    return of && of->model.must_settle && !of->model.is_aborted;
 }
 
 void vroot_await (vroot *of, int fd)
@@ -182,8 +136,128 @@ bool root_has_processes (pid_t *group, int listener)
 
 bool vroot_has_processes (vroot *of)
 {
-    return of && !of->is_aborted && root_has_processes (&of->pid, of->listener);
+    return of && !of->model.is_aborted && root_has_processes (&of->pid, of->listener);
 }
+
+/* ---- the transaction --------------------------------------------------------------------------- */
+
+bool vroot_has_live_changes (const vroot *of)
+{
+    return of->plan.live && of->model.live.has_changed && !of->model.is_aborted;
+}
+
+bool vroot_has_closed_live (const vroot *of)
+{
+    return of->model.live.has_closed;
+}
+
+live_state vroot_select_live (vroot *of)
+{
+    return live_select (&of->model);
+}
+
+void vroot_take_published (vroot *of, record_reader changed)
+{
+    live_take_published (&of->model, changed);
+}
+
+void vroot_take_unpublished (vroot *of, const record *refusal)
+{
+    live_take_unpublished (&of->model, refusal);
+}
+
+size_t vroot_count_paths (const vroot *of)
+{
+    return of->model.facts.n;
+}
+
+void vroot_add_reads (vroot *of, text *to)
+{
+    log_add_heartbeat (&of->model, to);
+}
+
+bool vroot_take_check (vroot *of, const record *reply)
+{
+    return refresh_take_check (&of->model, reply);
+}
+
+void vroot_note_scratch (const vroot *of, text *note)
+{
+    if (of)
+        scratch_add_note (&of->model, note);
+}
+
+bool vroot_is_idle (const vroot *of)
+{
+    return log_is_empty (&of->model);
+}
+
+void vroot_rebase (vroot *of, record_reader written)
+{
+    tree_rebase (&of->model, written);
+    table_clear (&of->staging);
+}
+
+/* ---- the feeder -------------------------------------------------------------------------------- */
+
+static void stop (file_model *model)
+{
+    vroot *in = root_of_model (model);
+    if (model->failure && !*in->fault)
+        vroot_explain (model->failure, in->fault);
+    if (in->pid)
+        kill (-in->pid, SIGKILL);
+}
+
+static host_part find_host_part (const file_model *model, const char *path)
+{
+    return mount_host_part (root_of_model (model), path);
+}
+
+static bool examine_host (const file_model *model, const char *path, file_state *state,
+                          char target[PATH_MAX])
+{
+    struct stat status;
+    if (!binds_examine (root_of_model (model), path, &status))
+        return false;
+    const ssize_t size = S_ISLNK (status.st_mode) ? readlink (path, target, PATH_MAX - 1) : 0;
+    target[size > 0 ? size : 0] = '\0';
+    *state = file_state_of (&status);
+    return size > 0 || !S_ISLNK (status.st_mode);
+}
+
+static void note_absence (file_model *model, fact *of, bool is_listing)
+{
+    vroot *in = root_of_model (model);
+    if (is_listing || !(of->flags & FILE_IS_HIDDEN))
+        overlay_note_hidden (in, table_key (of), is_listing ? &of->listing : NULL);
+    if (!is_listing && (of->flags & FILE_IS_CACHE))
+        bytecode_supply (in, of);
+}
+
+static bool follow_packs (file_model *model)
+{
+    return packs_follow (root_of_model (model));
+}
+
+static const model_feeder FEEDER = {.node_size = sizeof (backing),
+                                    .now_ns = pxi_clock_ns,
+                                    .unix_ns = pxi_clock_unix_ns,
+                                    .stop = stop,
+                                    .read = storage_read,
+                                    .write = storage_write,
+                                    .truncate = storage_truncate,
+                                    .copy_up = storage_copy_up,
+                                    .release = storage_release,
+                                    .drop_pages = writeback_drop_pages,
+                                    .lock = storage_lock,
+                                    .caller_is = caller_is,
+                                    .caller_does = caller_does,
+                                    .find_patterns = patterns_find,
+                                    .host_part = find_host_part,
+                                    .examine_host = examine_host,
+                                    .note_absence = note_absence,
+                                    .follow_packs = follow_packs};
 
 /* ---- beginning and end ------------------------------------------------------------------------ */
 
@@ -200,11 +274,7 @@ static void forget_command (vroot *in)
     in->listener = pxi_descriptor_close (in->listener);
     in->pid = 0;
     in->n_mappable = 0;
-    locks_release (in, NULL, LOCKS_ANY_OWNER);
-    PXI_LIST_EACH_OF (node, at, in_root, &in->nodes)
-        at->n_kernel = at->n_open = at->n_mappable = 0;
-    PXI_LIST_EACH_OF_SAFE (node, at, in_root, &in->retired)
-        tree_forget (at, at->n_kernel);
+    model_forget_processes (&in->model);
 }
 
 void root_forget_processes (vroot *in)
@@ -223,8 +293,7 @@ static void reset (vroot *of)
                   .fuse = of->fuse,
                   .mount = of->mount,
                   .listener = -1};
-    pxi_list_init (&of->nodes);
-    pxi_list_init (&of->retired);
+    model_init (&of->model, &FEEDER);
     pxi_list_init (&of->listings);
     pxi_list_init (&of->due_streams);
 }
@@ -244,6 +313,17 @@ bool root_make_scratch (vroot *in)
     return (in->has_scratch = mkdtemp (in->scratch) != NULL);
 }
 
+static void take_plan (vroot *of, const vroot_plan *plan)
+{
+    of->plan = *plan;
+    of->model.plan = (model_plan){.place = plan->place,
+                                  .ask = plan->ask,
+                                  .context = plan->context,
+                                  .live = plan->live,
+                                  .is_persistent = plan->is_persistent,
+                                  .is_once = plan->is_once};
+}
+
 /* Many short commands write no file, so their scratch directory is made on demand. A host that cannot make one should
  * start no command, so it is made at once unless the previous command has shown that this works. */
 vroot *vroot_new (const vroot_plan *plan)
@@ -256,7 +336,7 @@ vroot *vroot_new (const vroot_plan *plan)
         made->fuse = made->mount = -1;
         reset (made);
     }
-    made->plan = *plan;
+    take_plan (made, plan);
     made->system = plan->system;
     if (vroot_borrows (made))
         misses_list_drivers (&made->drivers);
@@ -264,7 +344,7 @@ vroot *vroot_new (const vroot_plan *plan)
     overlay_find_watched (made);
     pxi_format (made->scratch, sizeof made->scratch, "%s/root-%06x",
                 within && *within == '/' ? within : "/tmp", (unsigned)pxi_clock_ns () & 0xffffff);
-    if (((made->reuse && !plan->is_once) || root_make_scratch (made)) && tree_open (made))
+    if (((made->reuse && !plan->is_once) || root_make_scratch (made)) && tree_open (&made->model))
         return made;
     int error = errno;
     vroot_free (&made);
@@ -277,21 +357,21 @@ vroot *vroot_new (const vroot_plan *plan)
 void vroot_continue (vroot *of, const vroot_plan *plan)
 {
     enum { NODES_PER_PRUNING = 1024 };
-    of->plan = *plan;
-    if (of->n_nodes - of->n_pruned < NODES_PER_PRUNING)
+    take_plan (of, plan);
+    if (of->model.n_nodes - of->model.n_pruned < NODES_PER_PRUNING)
         return;
     mount_prune (of);
-    content_prune (of);
-    of->n_pruned = of->n_nodes;
+    storage_prune (of);
+    of->model.n_pruned = of->model.n_nodes;
 }
 
 void vroot_learn (vroot *of, record_reader facts, int64_t now_ns)
 {
     if (now_ns)
-        of->skew_ns = now_ns - (int64_t)pxi_clock_unix_ns ();
-    catalog_learn (of, facts);
+        of->model.skew_ns = now_ns - (int64_t)pxi_clock_unix_ns ();
+    catalog_learn (&of->model, facts);
     overlay_choose_writable (of);
-    const fact *start = table_find (&of->facts, of->plan.place->home);
+    const fact *start = table_find (&of->model.facts, of->plan.place->home);
     of->device = start ? start->state.device : 0;
     if (of->plan.ask)
         blocks_prefetch (of);
@@ -318,20 +398,16 @@ void vroot_free (vroot **of)
     buffer_release (&freed->unwritten);
     bypass_release (freed);
     blocks_drop_consumed (freed);
-    tree_close (freed);
-    catalog_clear (freed);
-    table_clear (&freed->acls);
+    model_fini (&freed->model);
+    table_clear (&freed->staging);
     if (freed->has_scratch && rmdir (freed->scratch) != 0)
         nftw (freed->scratch, remove_one, DEPTH_MAX, FTW_DEPTH | FTW_PHYS);
-    free (freed->served.bytes);
     free (freed->drivers.bytes);
     free (freed->watched.bytes);
     free (freed->writable.bytes);
     free (freed->closings.bytes);
     free (freed->dropped_streams.bytes);
-    free (freed->locks.holders.bytes);
-    free (freed->locks.waiting.bytes);
-    free (freed->locks.released.bytes);
+    free (freed->waiting_locks.bytes);
     if (!is_reusable) {
         free (freed);
         return;

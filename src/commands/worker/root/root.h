@@ -1,6 +1,6 @@
 /* A virtual root: the root directory of one remote command, or of one persistent worker. It is a FUSE file system in
  * namespaces of its own that shows the submitter's files at their real paths, beside the host's /usr, /etc and the
- * like. Reads and changes go into a log, which the submitter validates and commits. Only live files (live.c) change
+ * like. Reads and changes go into a log, which the submitter validates and commits. Only live files (--live) change
  * there before the command ends.
  *
  * The thread of the task serves the file system while it waits (vroot_serve ()). Whatever cannot be presented aborts
@@ -17,6 +17,7 @@
 #include "commands/protocol/place.h"
 #include "commands/protocol/records.h"
 #include "commands/host/system.h"
+#include "commands/worker/model/live.h"
 #include "commands/worker/mounts.h"
 
 typedef struct vroot vroot;
@@ -124,18 +125,11 @@ void vroot_drain_streams (vroot *of, bool drains);
 /* The submitter does not have this stream; 0 = it has none. */
 void vroot_refuse_stream (vroot *of, uint64_t id);
 
-typedef enum vroot_live {
-    VROOT_LIVE_NONE,
-    VROOT_LIVE_READY,
-    VROOT_LIVE_OPEN,      /* a file is being written, other than at the end of its published part */
-    VROOT_LIVE_TRUNCATED, /* and it replaces a version that the command has read or published */
-} vroot_live;
-
 /* Return true if live files may have changed since the last selection, or if a selected one was closed. */
 bool vroot_has_live_changes (const vroot *of);
 bool vroot_has_closed_live (const vroot *of);
 /* Select the changes for the next publication. */
-vroot_live vroot_select_live (vroot *of);
+live_state vroot_select_live (vroot *of);
 /* Write their log. One of the following two calls comes next, before the file system is served again. */
 bool vroot_write_live_log (vroot *of, int fd);
 void vroot_take_published (vroot *of, record_reader changed);

@@ -10,7 +10,7 @@
 static bool host_lacks (vroot *in, char *path)
 {
     struct stat status;
-    EACH_PATH (at, in->served) {
+    EACH_PATH (at, in->model.served) {
         if (!strncmp (path, at, strlen (at)))
             return false;
     }
@@ -35,14 +35,14 @@ bool vroot_lacks (vroot *of, const char *path)
     if (!strncmp (path, "/usr/", strlen ("/usr/")) && !vroot_borrows (of))
         return host_lacks (of, copy);
     bool is_final;
-    for (node *at = of->top; rest;) {
-        if (at != of->top && (at->is_of_host || !S_ISDIR (at->state.mode)))
+    for (node *at = of->model.top; rest;) {
+        if (at != of->model.top && (at->is_of_host || !S_ISDIR (at->state.mode)))
             return false;
         const char *leaf = strsep (&rest, "/");
-        const name *cached = table_find (&at->names, leaf); /* as the kernel would have it */
+        const dentry *cached = table_find (&at->names, leaf); /* as the kernel would have it */
         if (cached && cached->node)
             at = cached->node;
-        else if (tree_lookup (of, at, leaf, &at, &is_final))
+        else if (tree_lookup (&of->model, at, leaf, &at, &is_final))
             return false;
         if (!at)
             return true;

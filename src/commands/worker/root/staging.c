@@ -18,12 +18,12 @@ enum { STAGED_MIN = 64 << 10 /* bytes; a smaller file costs less in the log */ }
 int staging_fail (vroot *in, const node *file)
 {
     const int error = errno;
-    if (!file->staged.path)
-        return root_fail (in);
+    if (!backing_of (file)->staged.path)
+        return model_fail (&in->model);
     /* The submitter removes the directory when another attempt has finished. */
-    if (!in->is_aborted && error != ENOENT && error != ESTALE)
-        in->error = error;
-    return root_abort_at (in, ABORT_CHANGED, file, NULL);
+    if (!in->model.is_aborted && error != ENOENT && error != ESTALE)
+        in->model.error = error;
+    return model_abort_at (&in->model, ABORT_CHANGED, file, NULL);
 }
 
 /* ---- the directory ---------------------------------------------------------------------------- */
@@ -55,7 +55,7 @@ static const char *find_directory (vroot *in, const node *file, const char *path
     text request = {0};
     record_add (&request, &(record){RECORD_WANT_STAGING, .state = top->base, .path = path,
                                     .bytes = top->origin, .size = strlen (top->origin) + 1});
-    if (root_ask (in, &request, &reply) && record_next (&reply, &told) &&
+    if (model_ask (&in->model, &request, &reply) && record_next (&reply, &told) &&
         told.kind == RECORD_STAGING)
         strcpy (directory, told.path);
     free (request.bytes);
@@ -78,38 +78,39 @@ static bool copy_content (int from, int to)
 
 static void forget (node *file)
 {
-    if (file->staged.fd)
-        pxi_descriptor_close (file->staged.fd);
-    if (file->staged.path && !file->staged.is_handed_over)
-        unlink (file->staged.path);
-    free (file->staged.path);
-    file->staged = (staged_file){.is_tried = true};
+    if (backing_of (file)->staged.fd)
+        pxi_descriptor_close (backing_of (file)->staged.fd);
+    if (backing_of (file)->staged.path && !backing_of (file)->staged.is_handed_over)
+        unlink (backing_of (file)->staged.path);
+    free (backing_of (file)->staged.path);
+    backing_of (file)->staged = (staged_file){.is_tried = true};
 }
 
 void staging_drop (node *file)
 {
     forget (file);
-    file->staged.is_tried = false;
+    backing_of (file)->staged.is_tried = false;
 }
 
 void staging_begin (vroot *in, node *file, uint64_t end)
 {
     char path[PATH_MAX];
-    if (!in->plan.mounts || end < STAGED_MIN || file->staged.is_tried || file->kept ||
-        (!file->is_new && file->cut) || file->stream.id || (file->flags & FILE_IS_UNVALIDATED))
+    if (!in->plan.mounts || end < STAGED_MIN || backing_of (file)->staged.is_tried || file->kept ||
+        (!file->is_new && file->cut) || backing_of (file)->stream.id ||
+        (file->flags & FILE_IS_UNVALIDATED))
         return;
-    file->staged.is_tried = true;
+    backing_of (file)->staged.is_tried = true;
     const char *directory =
-        tree_path (in, file, NULL, path) ? find_directory (in, file, path) : NULL;
+        tree_path (&in->model, file, NULL, path) ? find_directory (in, file, path) : NULL;
     if (!directory)
         return;
     pxi_format (path, sizeof path, "%s/%" PRIx64, directory, pxi_system_seed ());
     int fd = open (path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
     if (fd < 0)
         return;
-    file->staged = (staged_file){.path = strdup (path), .fd = fd, .is_tried = true};
-    int scratch = content_scratch (in, file);
-    if (scratch < 0 || !file->staged.path || !copy_content (scratch, fd) ||
+    backing_of (file)->staged = (staged_file){.path = strdup (path), .fd = fd, .is_tried = true};
+    int scratch = storage_open (in, file);
+    if (scratch < 0 || !backing_of (file)->staged.path || !copy_content (scratch, fd) ||
         ftruncate (scratch, 0) != 0) {
         unlink (path);
         forget (file);
@@ -120,30 +121,30 @@ void staging_begin (vroot *in, node *file, uint64_t end)
 /* NFS flushes a file whenever one of its descriptors is closed, so there is only one. */
 int staging_open (vroot *in, node *file)
 {
-    if (!file->staged.fd) {
-        int fd = open (file->staged.path, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
+    if (!backing_of (file)->staged.fd) {
+        int fd = open (backing_of (file)->staged.path, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
         if (fd < 0)
             return staging_fail (in, file), -1;
-        file->staged.fd = fd;
+        backing_of (file)->staged.fd = fd;
     }
-    return file->staged.fd;
+    return backing_of (file)->staged.fd;
 }
 
 /* NFS may report a full disk only now. */
 void staging_close (vroot *in, node *file)
 {
-    if (file->staged.fd && close (file->staged.fd) != 0)
+    if (backing_of (file)->staged.fd && close (backing_of (file)->staged.fd) != 0)
         staging_fail (in, file);
-    file->staged.fd = 0;
+    backing_of (file)->staged.fd = 0;
 }
 
 void staging_copy_back (vroot *in, node *file)
 {
-    if (!file->staged.path)
+    if (!backing_of (file)->staged.path)
         return;
-    int from = staging_open (in, file), scratch = from < 0 ? -1 : content_scratch (in, file);
+    int from = staging_open (in, file), scratch = from < 0 ? -1 : storage_open (in, file);
     if (scratch >= 0 && !copy_content (from, scratch))
-        root_fail (in);
+        model_fail (&in->model);
     pxi_descriptor_close (scratch);
 }
 
@@ -151,10 +152,10 @@ void staging_hand_over (vroot *in, node *file, text *log)
 {
     int fd = staging_open (in, file);
     if (fd >= 0 &&
-        (ftruncate (fd, (off_t)file->state.size) != 0 || (in->has_synced && fsync (fd) != 0)))
+        (ftruncate (fd, (off_t)file->state.size) != 0 || (in->model.has_synced && fsync (fd) != 0)))
         staging_fail (in, file);
     staging_close (in, file);
-    file->staged.is_handed_over = !in->is_aborted;
+    backing_of (file)->staged.is_handed_over = !in->model.is_aborted;
     record_add (log, &(record){RECORD_DATA, DATA_IS_STAGED, .state.size = file->state.size,
-                               .path = file->staged.path});
+                               .path = backing_of (file)->staged.path});
 }

@@ -21,12 +21,12 @@ enum {
 
 static uint64_t threshold (const node *file)
 {
-    return file->stream.id ? NEXT_BYTES : FIRST_BYTES;
+    return backing_of (file)->stream.id ? NEXT_BYTES : FIRST_BYTES;
 }
 
 void streams_note_write (vroot *in, node *file, size_t size)
 {
-    stream *of = &file->stream;
+    stream *of = &backing_of (file)->stream;
     of->n_written += size;
     if (of->n_written >= threshold (file) && !of->in_due.next && !of->is_refused && in->plan.ask &&
         !(file->flags & FILE_IS_UNVALIDATED))
@@ -35,21 +35,21 @@ void streams_note_write (vroot *in, node *file, size_t size)
 
 static void postpone (node *file)
 {
-    if (file->stream.in_due.next)
-        pxi_list_remove (&file->stream.in_due);
-    file->stream.in_due = (pxi_list){0};
-    file->stream.n_written = 0;
+    if (backing_of (file)->stream.in_due.next)
+        pxi_list_remove (&backing_of (file)->stream.in_due);
+    backing_of (file)->stream.in_due = (pxi_list){0};
+    backing_of (file)->stream.n_written = 0;
 }
 
 void streams_forget (node *file)
 {
     postpone (file);
-    file->stream = (stream){0};
+    backing_of (file)->stream = (stream){0};
 }
 
 void streams_drop (vroot *in, node *file)
 {
-    const stream *of = &file->stream;
+    const stream *of = &backing_of (file)->stream;
     if (of->id) {
         record_add (&in->dropped_streams,
                     &(record){RECORD_REMOVE, .state.inode = of->id, .path = "/"});
@@ -58,7 +58,7 @@ void streams_drop (vroot *in, node *file)
     streams_forget (file);
     errno = ENOMEM;
     if (file->extents.failed)
-        root_fail (in);
+        model_fail (&in->model);
 }
 
 /* Return the extent in which a stream begins or continues; NULL = none. Only bytes that the submitter's file lacks
@@ -67,7 +67,7 @@ static extent *find_tail (node *file)
 {
     if (file->extents.size / sizeof (extent) > EXTENTS_SEARCHED)
         return NULL;
-    const stream *of = &file->stream;
+    const stream *of = &backing_of (file)->stream;
     size_t n = content_merge_extents (file);
     for (extent *at = (void *)file->extents.bytes; n--; at++) {
         uint64_t end = pxi_min (at->end, file->state.size);
@@ -82,17 +82,18 @@ static extent *find_tail (node *file)
 /* A hole reads as zeros. */
 static void add_bytes (vroot *in, node *file, size_t size, text *to)
 {
-    const char *buffered = buffer_find (&in->unwritten, file, file->stream.end, size);
+    const char *buffered = buffer_find (&in->unwritten, file, backing_of (file)->stream.end, size);
     if (buffered || !size) {
         text_add (to, buffered ? buffered : "", size);
         return;
     }
     char *bytes = text_grow (to, size);
-    int fd = bytes ? content_scratch (in, file) : -1;
-    ssize_t n = fd < 0 ? -1 : pxi_file_read_at (fd, bytes, size, (off_t)file->stream.end);
+    int fd = bytes ? storage_open (in, file) : -1;
+    ssize_t n =
+        fd < 0 ? -1 : pxi_file_read_at (fd, bytes, size, (off_t)backing_of (file)->stream.end);
     pxi_descriptor_close (fd);
     if (n < 0)
-        root_fail (in);
+        model_fail (&in->model);
     else
         memset (bytes + n, 0, size - (size_t)n);
 }
@@ -100,7 +101,7 @@ static void add_bytes (vroot *in, node *file, size_t size, text *to)
 static void add_chunk (vroot *in, node *file, extent *tail, const char *path, size_t size_max,
                        text *to)
 {
-    stream *of = &file->stream;
+    stream *of = &backing_of (file)->stream;
     const extent rewritten = {tail->begin, of->end};
     const uint64_t left = pxi_min (tail->end, file->state.size) - of->end,
                    size = pxi_min (left, size_max);
@@ -117,15 +118,15 @@ static void add_chunk (vroot *in, node *file, extent *tail, const char *path, si
 void vroot_drain_streams (vroot *of, bool drains)
 {
     of->is_draining = drains;
-    PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
-        if (drains && at->stream.id && !at->stream.in_due.next)
-            pxi_list_add_last (&of->due_streams, &at->stream.in_due);
+    PXI_LIST_EACH_OF (node, at, in_model, &of->model.nodes) {
+        if (drains && backing_of (at)->stream.id && !backing_of (at)->stream.in_due.next)
+            pxi_list_add_last (&of->due_streams, &backing_of (at)->stream.in_due);
     }
 }
 
 bool vroot_has_chunk (const vroot *of)
 {
-    return !of->is_aborted && (of->dropped_streams.size || pxi_list_first (&of->due_streams));
+    return !of->model.is_aborted && (of->dropped_streams.size || pxi_list_first (&of->due_streams));
 }
 
 vroot_chunk vroot_add_chunk (vroot *of, char *const *returns, size_t size_max, text *to)
@@ -136,27 +137,28 @@ vroot_chunk vroot_add_chunk (vroot *of, char *const *returns, size_t size_max, t
         of->dropped_streams.size = 0;
         return VROOT_CHUNK;
     }
-    node *file = PXI_LIST_ENTRY (pxi_list_first (&of->due_streams), node, stream.in_due);
+    node *file = &PXI_LIST_ENTRY (pxi_list_first (&of->due_streams), backing, stream.in_due)->node;
     extent *tail = find_tail (file);
-    if (!tail || !tree_path (of, file, NULL, path) || (returns && !log_matches (returns, path))) {
+    if (!tail || !tree_path (&of->model, file, NULL, path) ||
+        (returns && !log_matches (returns, path))) {
         postpone (file);
         return VROOT_NO_CHUNK;
     }
-    bool is_first = !file->stream.id;
+    bool is_first = !backing_of (file)->stream.id;
     if (is_first) {
-        file->stream.id = pxi_system_seed ();
-        file->stream.begin = file->stream.end = tail->begin;
+        backing_of (file)->stream.id = pxi_system_seed ();
+        backing_of (file)->stream.begin = backing_of (file)->stream.end = tail->begin;
     }
     add_chunk (of, file, tail, path, is_first ? 0 : size_max, to);
-    return of->is_aborted ? VROOT_NO_CHUNK : is_first ? VROOT_FIRST_CHUNK : VROOT_CHUNK;
+    return of->model.is_aborted ? VROOT_NO_CHUNK : is_first ? VROOT_FIRST_CHUNK : VROOT_CHUNK;
 }
 
 void vroot_refuse_stream (vroot *of, uint64_t id)
 {
-    PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
-        if (at->stream.id && (!id || at->stream.id == id)) {
+    PXI_LIST_EACH_OF (node, at, in_model, &of->model.nodes) {
+        if (backing_of (at)->stream.id && (!id || backing_of (at)->stream.id == id)) {
             streams_drop (of, at);
-            at->stream.is_refused = true;
+            backing_of (at)->stream.is_refused = true;
         }
     }
 }

@@ -18,12 +18,7 @@ node *writeback_find (const vroot *in, const char *leaf)
     unsigned long long number = 0;
     if (sscanf (leaf, NAME_FORMAT, &number) != 1)
         return NULL;
-    return PXI_LIST_FIND (node, at, in_root, &in->nodes, at->number == number);
-}
-
-bool writeback_is_due (const node *of)
-{
-    return of->n_mappable && of->state.n_links;
+    return PXI_LIST_FIND (node, at, in_model, &in->model.nodes, at->number == number);
 }
 
 static int sync_all (void *context, int mount)
@@ -42,20 +37,20 @@ static void open_all (vroot *in, bool (*is_wanted) (const node *of))
 {
     char leaf[64];
     text names = {0};
-    PXI_LIST_EACH_OF (node, at, in_root, &in->nodes) {
+    PXI_LIST_EACH_OF (node, at, in_model, &in->model.nodes) {
         if (!is_wanted (at))
             continue;
         pxi_format (leaf, sizeof leaf, NAME_FORMAT, (unsigned long long)at->number);
         text_push (&names, leaf);
     }
-    if ((names.size || names.failed) && in->session && !in->is_aborted)
+    if ((names.size || names.failed) && in->session && !in->model.is_aborted)
         proxy_run (in, sync_all, &names);
     free (names.bytes);
 }
 
 void writeback_run (vroot *in)
 {
-    open_all (in, writeback_is_due);
+    open_all (in, content_may_be_dirty);
 }
 
 static bool has_stale_pages (const node *of)
@@ -63,7 +58,7 @@ static bool has_stale_pages (const node *of)
     return of->has_stale_pages;
 }
 
-void writeback_drop_pages (vroot *in)
+void writeback_drop_pages (file_model *model)
 {
-    open_all (in, has_stale_pages);
+    open_all (root_of_model (model), has_stale_pages);
 }

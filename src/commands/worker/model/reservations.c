@@ -2,52 +2,29 @@
  * claims a piece of work, for which only one command may succeed. So the submitter reserves the name for the first
  * attempt (files/leases/reservations.c), and the others get EEXIST. */
 #include <errno.h>
-#include <stdlib.h>
-#include <string.h>
 
-#include "base/descriptor.h"
-#include "base/file.h"
-#include "base/print.h"
-#include "commands/worker/root/state.h"
+#include "commands/worker/model/state.h"
 
 enum { RESERVATIONS_MAX = 16 /* of a transaction: each costs a round trip */ };
 
-/* Return true if the caller is `mkdir -p` without other options. It shows nobody whether it has made a directory. */
-static bool is_indifferent (const vroot *in)
-{
-    char path[64], words[4096];
-    pxi_format (path, sizeof path, "/proc/%u/cmdline", in->caller);
-    int fd = open (path, O_RDONLY | O_CLOEXEC);
-    ssize_t size = fd < 0 ? -1 : pxi_file_read (fd, words, sizeof words);
-    pxi_descriptor_close (fd);
-    if (size <= 0 || words[size - 1] || size == sizeof words)
-        return false;
-    const char *slash = strrchr (words, '/');
-    bool has_parents = false;
-    for (const char *at = words; (at += strlen (at) + 1) < words + size && strcmp (at, "--");) {
-        if (*at == '-' && strcmp (at, "-p") && strcmp (at, "--parents"))
-            return false;
-        has_parents |= *at == '-';
-    }
-    return has_parents && !strcmp (slash ? slash + 1 : words, "mkdir");
-}
-
-bool reservations_can_share (const vroot *in, const name *entry)
+/* `mkdir -p` shows nobody whether it has made a directory. */
+bool reservations_can_share (const file_model *in, const dentry *entry)
 {
     const fact *missing = entry->fact;
     return in->plan.is_once || (in->plan.ask && missing && missing->n_lookups == 1 &&
-                                !(missing->flags & FILE_IS_UNVALIDATED) && is_indifferent (in));
+                                !(missing->flags & FILE_IS_UNVALIDATED) &&
+                                in->feeder->caller_does (in, CALLER_MAKES_PARENTS));
 }
 
 /* mkdtemp () asks for a private directory with a name that nobody else wants. */
-static bool is_temporary (const vroot *in, const fact *missing, mode_t mode)
+static bool is_temporary (const file_model *in, const fact *missing, mode_t mode)
 {
     return (mode & 0777) == S_IRWXU && (in->plan.place->from.umask & 077) != 077 &&
            !missing->view.is_renewed;
 }
 
 /* A reservation has no ACLs, so other commands would give their files the wrong permissions. */
-static bool is_reservable (const vroot *in, const node *parent, const fact *missing,
+static bool is_reservable (const file_model *in, const node *parent, const fact *missing,
                            const node *like)
 {
     if (!in->plan.ask || (in->view.turn & (TURN_IS_ORDERED | TURN_IS_STRICT)) ||
@@ -59,7 +36,7 @@ static bool is_reservable (const vroot *in, const node *parent, const fact *miss
 }
 
 /* The name is fetched again, since its fact may be old. A program that has tested it does not expect EEXIST. */
-int reservations_make (vroot *in, const node *parent, name *entry, const char *path,
+int reservations_make (file_model *in, const node *parent, dentry *entry, const char *path,
                        const node *like)
 {
     fact *missing = entry->fact;
@@ -83,15 +60,15 @@ int reservations_make (vroot *in, const node *parent, name *entry, const char *p
         return in->is_aborted ? EIO : RESERVED;
     }
     if (missing->n_lookups > 1 && !missing->view.is_renewed)
-        return root_abort_path (in, ABORT_CHANGED, path);
+        return model_abort (in, ABORT_CHANGED, path);
     reservations_end (in, path);
     missing->view.is_pinned = false;
     refresh_use (in, missing);
-    *entry = (name){.is_stale = true};
+    *entry = (dentry){.is_stale = true};
     return EEXIST;
 }
 
-void reservations_end (vroot *in, const char *path)
+void reservations_end (file_model *in, const char *path)
 {
     text requests = {0};
     record_add (&requests,
@@ -99,7 +76,7 @@ void reservations_end (vroot *in, const char *path)
     refresh_ask (in, &requests);
 }
 
-void reservations_conclude (vroot *in)
+void reservations_conclude (file_model *in)
 {
     text requests = {0};
     TABLE_EACH (const fact, at, &in->facts) {

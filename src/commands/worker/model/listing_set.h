@@ -1,7 +1,7 @@
 /* The transaction rules that a virtual root and copy mode share. A mode reports how a command uses files, and these
  * rules decide what the commit validates. They do no I/O and read no clock. Times are monotonic, and never 0. */
-#ifndef PXI_COMMANDS_WORKER_TRANSACTION_H
-#define PXI_COMMANDS_WORKER_TRANSACTION_H
+#ifndef PXI_COMMANDS_WORKER_MODEL_LISTING_SET_H
+#define PXI_COMMANDS_WORKER_MODEL_LISTING_SET_H
 
 #include "commands/protocol/records.h"
 

@@ -8,7 +8,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "commands/worker/root/state.h"
+#include "commands/worker/model/state.h"
 
 enum { SEARCHED_MAX = 1 << 14 /* nodes; beyond that, assume the worst */ };
 
@@ -22,7 +22,7 @@ static bool would_change (const node *file, uint64_t wanted)
     return permissions_chown (file->permissions.owner, wanted) != file->permissions.owner;
 }
 
-void groups_see (vroot *in, const node *file)
+void groups_see (file_model *in, const node *file)
 {
     uint64_t owner = file->permissions.owner;
     if (!is_exported (file) || (owner & OWNER_NOT_MEMBER))
@@ -33,17 +33,17 @@ void groups_see (vroot *in, const node *file)
 }
 
 /* Return true if some file that the command has seen has an ownership that would change this file's. */
-static bool may_differ (const vroot *in, const node *file)
+static bool may_differ (const file_model *in, const node *file)
 {
     return in->has_mixed_owners || (in->has_owner && would_change (file, in->owner));
 }
 
-void groups_open (vroot *in, node *file)
+void groups_open (file_model *in, node *file)
 {
     in->opened[in->caller % OPENED_MAX] = (opening){in->caller, file};
 }
 
-void groups_create (vroot *in, node *made)
+void groups_create (file_model *in, node *made)
 {
     const opening *last = &in->opened[in->caller % OPENED_MAX];
     made->provenance = (provenance){.creator = in->caller};
@@ -65,7 +65,7 @@ static bool is_like (const node *file, const node *other)
 
 typedef enum likeness { LIKE_NONE, LIKE_SAME_OWNER, LIKE_OTHER_OWNER } likeness;
 
-static likeness find_like (const vroot *in, const node *file)
+static likeness find_like (const file_model *in, const node *file)
 {
     size_t n = 0;
     likeness found = LIKE_NONE;
@@ -73,7 +73,7 @@ static likeness find_like (const vroot *in, const node *file)
     if (is_like (file, source))
         /* NOLINTNEXTLINE(*.NullDereference): is_like () is false for NULL */
         return would_change (file, source->permissions.owner) ? LIKE_OTHER_OWNER : LIKE_SAME_OWNER;
-    PXI_LIST_EACH_OF (node, at, in_root, &in->nodes) {
+    PXI_LIST_EACH_OF (node, at, in_model, &in->nodes) {
         if (++n > SEARCHED_MAX ||
             (is_like (file, at) && would_change (file, at->permissions.owner)))
             return LIKE_OTHER_OWNER;
@@ -83,7 +83,7 @@ static likeness find_like (const vroot *in, const node *file)
 }
 
 /* The chown () of gzip is still to come, so the abort waits for the log. */
-void groups_set_time (const vroot *in, node *file)
+void groups_set_time (const file_model *in, node *file)
 {
     provenance *of = &file->provenance;
     of->is_dated |= of->creator == in->caller && is_like (file, of->source);
@@ -100,7 +100,7 @@ void groups_set_mode (node *file)
                                         (source->n_open && source->state.size == file->state.size);
 }
 
-int groups_chown (vroot *in, node *file, bool sets_group)
+int groups_chown (file_model *in, node *file, bool sets_group)
 {
     provenance *of = &file->provenance;
     const node *source = of->source;
@@ -116,11 +116,11 @@ int groups_chown (vroot *in, node *file, bool sets_group)
         /* As root, SQLite gives an existing journal the owner of its database, which it has already. */
         bool is_plain = !*owner && !may_differ (in, file) && (file->flags & FILE_IS_OWNED) &&
                         file->n_open && !(file->state.mode & (S_ISUID | S_ISGID));
-        return (is_made && is_void) || is_plain ? 0 : root_abort_at (in, ABORT_OWNER, file, NULL);
+        return (is_made && is_void) || is_plain ? 0 : model_abort_at (in, ABORT_OWNER, file, NULL);
     }
     uint64_t wanted = source->permissions.owner;
     if (wanted & OWNER_OTHER_USER)
-        return root_abort_at (in, ABORT_OWNER, file, NULL);
+        return model_abort_at (in, ABORT_OWNER, file, NULL);
     if (!sets_group)
         return 0;
     of->is_doubtful = source->provenance.is_doubtful;
@@ -139,13 +139,13 @@ static bool may_be_member (const place_process *user, uint32_t group)
     return is_member;
 }
 
-int groups_refuse_chown (vroot *in, const node *file, uint32_t user, uint32_t group)
+int groups_refuse_chown (file_model *in, const node *file, uint32_t user, uint32_t group)
 {
     const place_process *from = &in->plan.place->from;
     bool is_forbidden = (user != UINT32_MAX && user != from->host.user) ||
                         (group != UINT32_MAX && !may_be_member (from, group) &&
                          !(file->permissions.owner & OWNER_NOT_MEMBER));
-    return is_forbidden && from->host.user ? EPERM : root_abort_at (in, ABORT_OWNER, file, NULL);
+    return is_forbidden && from->host.user ? EPERM : model_abort_at (in, ABORT_OWNER, file, NULL);
 }
 
 bool groups_are_sure (const node *file)

@@ -6,7 +6,7 @@
 #include <sys/xattr.h>
 
 #include "commands/protocol/detached.h"
-#include "commands/worker/root/state.h"
+#include "commands/worker/model/state.h"
 
 #define USER "user."
 
@@ -27,14 +27,14 @@ static const char *find (const node *of, const char *key, uint64_t *size)
 }
 
 /* The submitter sends no attributes, and nearly all files have none. The kernel itself asks for security.capability. */
-static int check (vroot *in, const node *of, const char *key, uint32_t right)
+static int check (file_model *in, const node *of, const char *key, uint32_t right)
 {
     if ((of->flags & FILE_HAS_XATTRS) && !is_in (key, "security."))
-        return root_abort_at (in, ABORT_UNSUPPORTED, of, NULL);
+        return model_abort_at (in, ABORT_UNSUPPORTED, of, NULL);
     return !is_in (key, USER) ? 0 : !(of->flags & right) ? EACCES : key[strlen (USER)] ? 0 : EINVAL;
 }
 
-int xattrs_get (vroot *in, const node *of, const char *key, text *value)
+int xattrs_get (file_model *in, const node *of, const char *key, text *value)
 {
     uint64_t size;
     int error = check (in, of, key, FILE_MAY_READ);
@@ -44,7 +44,7 @@ int xattrs_get (vroot *in, const node *of, const char *key, text *value)
     return error ? error : found ? 0 : ENODATA;
 }
 
-int xattrs_list (vroot *in, const node *of, text *keys)
+int xattrs_list (file_model *in, const node *of, text *keys)
 {
     uint64_t size;
     record_reader rest = records_of (of->xattrs.bytes, of->xattrs.size);
@@ -58,7 +58,7 @@ int xattrs_list (vroot *in, const node *of, text *keys)
 }
 
 /* `value` NULL removes the attribute. */
-static int replace (vroot *in, node *of, const char *key, const char *value, size_t value_size)
+static int replace (file_model *in, node *of, const char *key, const char *value, size_t value_size)
 {
     text all = {0}, added = {0};
     uint64_t size;
@@ -77,23 +77,24 @@ static int replace (vroot *in, node *of, const char *key, const char *value, siz
     free (of->xattrs.bytes);
     of->xattrs = all;
     errno = ENOMEM;
-    return all.failed || added.failed ? root_fail (in) : 0;
+    return all.failed || added.failed ? model_fail (in) : 0;
 }
 
 /* `cp -p` and `sed -i` first try to set a plain mode as an ACL of three entries, and then call chmod (). */
-int xattrs_set (vroot *in, node *of, const char *key, const char *value, size_t size, int flags)
+int xattrs_set (file_model *in, node *of, const char *key, const char *value, size_t size,
+                int flags)
 {
     if (!strcmp (key, ACL_ACCESS) && size <= ACL_PLAIN_SIZE)
         return EOPNOTSUPP;
     if (!of->is_new || !is_in (key, USER))
-        return root_abort_at (in, ABORT_UNSUPPORTED, of, NULL);
+        return model_abort_at (in, ABORT_UNSUPPORTED, of, NULL);
     int error = check (in, of, key, FILE_MAY_WRITE);
     if (!error && (flags & (find (of, key, &(uint64_t){0}) ? XATTR_CREATE : XATTR_REPLACE)))
         error = flags & XATTR_CREATE ? EEXIST : ENODATA;
     return error ? error : replace (in, of, key, size ? value : "", size);
 }
 
-int xattrs_remove (vroot *in, node *of, const char *key)
+int xattrs_remove (file_model *in, node *of, const char *key)
 {
     int error = check (in, of, key, FILE_MAY_WRITE);
     return error                            ? error

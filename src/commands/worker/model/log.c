@@ -2,18 +2,10 @@
  *
  * A file or directory that the command made and removed again is left out, unless something that stays went through it.
  * Disposable files are left out, too. A file gets its final content at its first change. */
-#include <errno.h>
 #include <fnmatch.h>
-#include <stdlib.h>
 #include <string.h>
 
-#include "base/clock.h"
-#include "base/descriptor.h"
-#include "base/file.h"
-#include "base/number.h"
-#include "commands/worker/root/state.h"
-
-enum { FLUSH_BYTES = 1 << 18 };
+#include "commands/worker/model/state.h"
 
 /* ---- the read set ----------------------------------------------------------------------------- */
 
@@ -29,7 +21,7 @@ static uint32_t taken_by (const change *step)
     if ((!is_exclusive && !is_locked) || !parent->state.n_links ||
         (made->flags & FILE_IS_DISPOSABLE))
         return 0;
-    const name *entry = table_find (&parent->names, strrchr (step->path, '/') + 1);
+    const dentry *entry = table_find (&parent->names, strrchr (step->path, '/') + 1);
     if (!is_locked && entry && entry->node == made)
         return 0;
     return SAW_TAKEN | (is_locked ? SAW_TAKEN_LOCKED : 0) |
@@ -37,7 +29,7 @@ static uint32_t taken_by (const change *step)
 }
 
 /* With --once every directory is shared, so taken_by () misses those. */
-static bool may_have_mutex (const vroot *in)
+static bool may_have_mutex (const file_model *in)
 {
     EACH_CHANGE (at, in) {
         if (taken_by (at) || (at->kind == RECORD_MKDIR && !at->node->state.n_links))
@@ -47,7 +39,7 @@ static bool may_have_mutex (const vroot *in)
 }
 
 /* A heartbeat leaves out what may change until the commit. */
-static void add_reads (vroot *of, bool is_heartbeat, text *to)
+static void add_reads (file_model *of, bool is_heartbeat, text *to)
 {
     const bool has_mutex = !is_heartbeat && may_have_mutex (of);
     TABLE_EACH (fact, at, &of->facts) {
@@ -68,7 +60,7 @@ static void add_reads (vroot *of, bool is_heartbeat, text *to)
             listings_add_fact (of, at, to);
     }
     listings_add_reads (of, is_heartbeat, to);
-    PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
+    PXI_LIST_EACH_OF (node, at, in_model, &of->nodes) {
         bool has_sums = at->sums.size && (at->flags & FILE_IS_RACY);
         if (tree_is_held (at) || (has_sums && at->origin && at->fact && at->fact->file != at &&
                                   at->fact->n_lookups && !(at->flags & FILE_IS_DISPOSABLE)))
@@ -77,20 +69,15 @@ static void add_reads (vroot *of, bool is_heartbeat, text *to)
     }
 }
 
-size_t vroot_count_paths (const vroot *of)
+void log_add_heartbeat (file_model *in, text *to)
 {
-    return of->facts.n;
-}
-
-void vroot_add_reads (vroot *of, text *to)
-{
-    add_reads (of, true, to);
+    add_reads (in, true, to);
 }
 
 /* The locks come first in a log, so the commit holds them while it validates the rest. */
-static void add_locks (const vroot *of, text *to)
+static void add_locks (const file_model *of, text *to)
 {
-    PXI_LIST_EACH_OF (const node, at, in_root, &of->nodes) {
+    PXI_LIST_EACH_OF (const node, at, in_model, &of->nodes) {
         const char *path = !at->locks ? NULL : at->lock_path ? at->lock_path : locks_path (of, at);
         if (!path && at->locks && !at->is_new && !(at->flags & FILE_IS_UNVALIDATED))
             path = at->origin; /* the command has removed it */
@@ -110,11 +97,11 @@ static void add_published_file (const node *file, text *to)
 }
 
 /* A command relies on nobody else changing the published files that it has read again, or updates under a lock. */
-static void add_published (vroot *of, bool only_selected, text *to)
+static void add_published (file_model *of, bool only_selected, text *to)
 {
     if (!of->plan.live)
         return;
-    PXI_LIST_EACH_OF (const node, at, in_root, &of->nodes) {
+    PXI_LIST_EACH_OF (const node, at, in_model, &of->nodes) {
         if (at->is_consulted)
             add_published_file (at, to);
     }
@@ -128,109 +115,28 @@ static void add_published (vroot *of, bool only_selected, text *to)
     }
 }
 
-bool vroot_is_idle (const vroot *of)
+bool log_is_empty (const file_model *in)
 {
-    PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
-        if (tree_is_held (at) || writeback_is_due (at))
+    PXI_LIST_EACH_OF (node, at, in_model, &in->nodes) {
+        if (tree_is_held (at) || content_may_be_dirty (at))
             return false;
     }
-    return !of->is_aborted && !of->locks.holders.size && !of->facts.n && !of->changes.size;
+    return !in->is_aborted && !in->locks.holders.size && !in->facts.n && !in->changes.size;
 }
 
 /* ---- writing ---------------------------------------------------------------------------------- */
 
 typedef struct writer {
-    vroot *root;
-    text pending;
-    int fd;
-    bool has_failed; /* errno says why */
+    file_model *model;
+    log_sink *sink;
 } writer;
-
-static void flush (writer *by)
-{
-    errno = by->pending.failed ? ENOMEM : errno;
-    by->has_failed = by->has_failed || by->pending.failed ||
-                     !pxi_file_write (by->fd, by->pending.bytes, by->pending.size);
-    by->pending.size = 0;
-}
 
 static void add (writer *by, const record *added)
 {
     record flagged = *added;
-    if (by->root->has_synced && added->kind >= RECORD_WRITE)
+    if (by->model->has_synced && added->kind >= RECORD_WRITE)
         flagged.flags |= CHANGE_IS_SYNCED;
-    record_add (&by->pending, &flagged);
-    if (by->pending.size >= FLUSH_BYTES)
-        flush (by);
-}
-
-/* Holes are left out. */
-static void add_extent (writer *by, int fd, const extent *written)
-{
-    char few[4096];
-    off_t at = (off_t)written->begin, end;
-    record data = {RECORD_DATA,    0,
-                   written->begin, .path = "/",
-                   .bytes = few,   .size = written->end - written->begin};
-    if (data.size <= sizeof few &&
-        pxi_file_read_at (fd, few, data.size, at) == (ssize_t)data.size) {
-        add (by, &data);
-        return;
-    }
-    while (!by->has_failed && (at = lseek (fd, at, SEEK_DATA)) >= 0 &&
-           (uint64_t)at < written->end && (end = lseek (fd, at, SEEK_HOLE)) > at) {
-        data.offset = (uint64_t)at;
-        data.size = pxi_min ((uint64_t)end, written->end) - data.offset;
-        record_add_head (&by->pending, &data);
-        flush (by);
-        by->has_failed = by->has_failed || !pxi_file_copy (fd, at, (off_t)data.size, by->fd);
-        at = end;
-    }
-}
-
-/* Add an extent if the write buffer has it. */
-static bool add_buffered (writer *by, const node *file, const extent *written)
-{
-    const uint64_t size = written->end - written->begin;
-    const char *bytes = buffer_find (&by->root->unwritten, file, written->begin, size);
-    if (!bytes)
-        return false;
-    record_add_head (&by->pending,
-                     &(record){RECORD_DATA, .offset = written->begin, .path = "/", .size = size});
-    if (by->pending.size + size < FLUSH_BYTES) {
-        text_add (&by->pending, bytes, size);
-    } else {
-        flush (by);
-        by->has_failed = by->has_failed || !pxi_file_write (by->fd, bytes, size);
-    }
-    return true;
-}
-
-static void add_data (writer *by, node *file)
-{
-    if (file->staged.path) {
-        staging_hand_over (by->root, file, &by->pending);
-        return;
-    }
-    size_t n = content_merge_extents (file);
-    const extent *all = (const void *)file->extents.bytes;
-    int fd = -1;
-    if (file->stream.end > file->stream.begin)
-        add (by,
-             &(record){RECORD_DATA,
-                       DATA_IS_STREAMED,
-                       file->stream.begin,
-                       {.inode = file->stream.id, .size = file->stream.end - file->stream.begin},
-                       .path = "/"});
-    for (size_t i = 0; file->has_scratch && i < n && !by->root->is_aborted; i++) {
-        if (all[i].begin == all[i].end || add_buffered (by, file, &all[i]))
-            continue;
-        fd = fd < 0 ? content_scratch (by->root, file) : fd;
-        if (fd >= 0)
-            add_extent (by, fd, &all[i]);
-    }
-    by->has_failed |= by->root->is_aborted;
-    pxi_descriptor_close (fd);
+    record_add (&by->sink->records, &flagged);
 }
 
 bool log_is_blind (const node *file)
@@ -253,7 +159,7 @@ static void add_write (writer *by, const change *step)
     const file_state state = {is_blind && !file->is_new ? file->base.mode : step->mode,
                               file->base.n_links, .size = file->state.size};
     add (by, &(record){RECORD_WRITE, flags, is_cut ? file->cut : 0, state, .path = step->path});
-    add_data (by, file);
+    by->sink->add_content (by->sink, file);
 }
 
 bool log_is_kept (const node *of)
@@ -264,7 +170,7 @@ bool log_is_kept (const node *of)
 
 /* A directory is made before all that goes through it, so one pass from the end finds all that are needed, unless it
  * was moved later. */
-static void find_needed (vroot *in, bool only_selected)
+static void find_needed (file_model *in, bool only_selected)
 {
     change *all = (void *)in->changes.bytes;
     for (bool has_more = true; has_more;) {
@@ -293,7 +199,7 @@ static void add_group (writer *by, const node *of, const char *path)
 {
     uint64_t owner = of->permissions.owner;
     add (by, &(record){RECORD_SET, SET_GROUP,
-                       owner ? (uint32_t)owner : by->root->plan.place->from.group, .path = path});
+                       owner ? (uint32_t)owner : by->model->plan.place->from.group, .path = path});
 }
 
 static void add_change (writer *by, const change *step)
@@ -312,7 +218,7 @@ static void add_change (writer *by, const change *step)
     } else if (step->kind != RECORD_SET || step->flags) {
         add (by, &(record){step->kind, step->flags, .state.mode = step->mode, .path = step->path,
                            .bytes = bytes, .size = bytes ? strlen (bytes) + 1 : 0});
-    } else if (step->node->state.n_links && !tree_path (by->root, step->node, NULL, path)) {
+    } else if (step->node->state.n_links && !tree_path (by->model, step->node, NULL, path)) {
         add_time (by, step->node,
                   step->path); /* in the end, it only has links that are not known here */
     }
@@ -321,7 +227,7 @@ static void add_change (writer *by, const change *step)
 /* ---- names that may be locks ------------------------------------------------------------------ */
 
 /* Return true if the command relies on the submitter lacking this path, or a directory above it. */
-static bool was_missing (const vroot *in, const char *path)
+static bool was_missing (const file_model *in, const char *path)
 {
     char at[PATH_MAX];
     const fact *known = NULL;
@@ -333,9 +239,9 @@ static bool was_missing (const vroot *in, const char *path)
 static void add_taken (writer *by)
 {
     table added = {0};
-    EACH_CHANGE (at, by->root) {
+    EACH_CHANGE (at, by->model) {
         uint32_t taken = taken_by (at);
-        if (!taken || table_find (&added, at->path) || !was_missing (by->root, at->path))
+        if (!taken || table_find (&added, at->path) || !was_missing (by->model, at->path))
             continue;
         table_get (&added, at->path, 0);
         add (by, &(record){RECORD_SAW, taken, .path = at->path});
@@ -349,7 +255,7 @@ static void add_taken (writer *by)
  * permissions, or only its group is left to set. */
 static void add_permissions (writer *by, const node *of, const char *path)
 {
-    const fact *old = table_find (&by->root->facts, path);
+    const fact *old = table_find (&by->model->facts, path);
     const permissions *has = &of->permissions,
                       gets = old && old->state.mode && !of->target
                                  ? old->permissions
@@ -359,7 +265,7 @@ static void add_permissions (writer *by, const node *of, const char *path)
         (has->owner != gets.owner &&
          (!S_ISREG (of->state.mode) ||
           ((has->owner | gets.owner) & (OWNER_NOT_MEMBER | OWNER_OTHER_USER)))))
-        vroot_abort (by->root, ABORT_OWNER, path);
+        model_abort (by->model, ABORT_OWNER, path);
     else if (has->owner != gets.owner)
         add_group (by, of, path);
 }
@@ -368,7 +274,7 @@ static void add_directories (writer *by, node *directory)
 {
     char path[PATH_MAX];
     if (!directory->is_new || directory->is_needed || directory->is_selected ||
-        !tree_path (by->root, directory, NULL, path))
+        !tree_path (by->model, directory, NULL, path))
         return;
     directory->is_needed = true;
     add_directories (by, directory->parent);
@@ -391,7 +297,7 @@ static void add_returned (writer *by, node *of, const char *path)
     if (S_ISDIR (of->state.mode)) {
         add_directories (by, of);
     } else if (is_moved && of->kept && !of->target) {
-        root_abort_at (by->root, ABORT_UNSUPPORTED, of, NULL);
+        model_abort_at (by->model, ABORT_UNSUPPORTED, of, NULL);
     } else if (of->is_new || is_moved || of->has_change) {
         add_directories (by, of->parent);
         if (of->target)
@@ -407,8 +313,8 @@ static void add_returned (writer *by, node *of, const char *path)
 
 static void add_changes (writer *by, bool only_selected)
 {
-    find_needed (by->root, only_selected);
-    EACH_CHANGE (at, by->root) {
+    find_needed (by->model, only_selected);
+    EACH_CHANGE (at, by->model) {
         if (!only_selected || at->node->is_selected)
             add_change (by, at);
     }
@@ -421,10 +327,10 @@ static void add_final (writer *by, node *of, char *const *returns)
     bool is_special = of->is_new && transaction_is_special (of->state.mode);
     bool is_sure = groups_are_sure (of) && !of->xattrs.size;
     if ((of->flags & FILE_IS_DISPOSABLE) || (!returns && !of->sets && !is_special && is_sure) ||
-        !tree_path (by->root, of, NULL, path) || (returns && !log_matches (returns, path)))
+        !tree_path (by->model, of, NULL, path) || (returns && !log_matches (returns, path)))
         return;
     if (is_special || !is_sure)
-        vroot_abort (by->root,
+        model_abort (by->model,
                      is_special        ? ABORT_SPECIAL
                      : of->xattrs.size ? ABORT_UNSUPPORTED
                                        : ABORT_OWNER,
@@ -434,86 +340,57 @@ static void add_final (writer *by, node *of, char *const *returns)
     add_time (by, of, path);
 }
 
+void log_conclude (file_model *in)
+{
+    refresh_conclude (in);
+    locks_conclude (in);
+    reservations_conclude (in);
+    const uint64_t now_ns = in->feeder->now_ns ();
+    EACH_CHANGE (at, in)
+        in->has_synced |= log_is_kept (at->node) && now_ns - at->made_ns > WRITEBACK_NS;
+}
+
 /* Live files count as returned. */
-static void add_all (writer *by, char *const *returns)
+void log_add_all (file_model *in, char *const *returns, log_sink *to)
 {
-    vroot *in = by->root;
-    const bool has_live = returns && in->plan.live && vroot_select_live (in) != VROOT_LIVE_NONE;
-    add_locks (in, &by->pending);
-    add_published (in, false, &by->pending);
-    add_reads (in, false, &by->pending);
-    add_taken (by);
+    PXI_ASSERT (!in->is_aborted);
+    model_check (in);
+    writer by = {in, to};
+    const bool has_live = returns && in->plan.live && live_select (in) != LIVE_NONE;
+    add_locks (in, &to->records);
+    add_published (in, false, &to->records);
+    add_reads (in, false, &to->records);
+    add_taken (&by);
     if (!returns || has_live)
-        add_changes (by, has_live);
-    PXI_LIST_EACH_OF (node, at, in_root, &in->nodes)
-        add_final (by, at, has_live && at->is_selected ? NULL : returns);
-    flush (by);
-}
-
-/* The commit takes the staged files that a log names, and the submitter removes all others. So keep the content of
- * those that the command may use afterwards: the selected ones, or else those that outlast the transaction. */
-static void copy_staged_back (vroot *of, bool only_selected)
-{
-    PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
-        if (only_selected ? at->is_selected : at->n_open || (at->flags & FILE_IS_DISPOSABLE))
-            staging_copy_back (of, at);
-    }
-}
-
-/* A command must not publish a checkpoint of work that its commit would reject. */
-bool vroot_write_live_log (vroot *of, int fd)
-{
-    writer by = {.root = of, .fd = fd};
-    copy_staged_back (of, true);
-    PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
-        if (at->is_selected)
-            content_keep_if_unnamed (of, at);
-    }
-    add_locks (of, &by.pending);
-    add_published (of, true, &by.pending);
-    if (of->live.has_new_paths)
-        add_reads (of, false, &by.pending);
-    add_changes (&by, true);
-    PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
-        if (!at->is_selected)
-            continue;
-        add_final (&by, at, NULL);
-        staging_drop (at);
-    }
-    flush (&by);
-    free (by.pending.bytes);
-    return !by.has_failed && !of->is_aborted;
+        add_changes (&by, has_live);
+    PXI_LIST_EACH_OF (node, at, in_model, &in->nodes)
+        add_final (&by, at, has_live && at->is_selected ? NULL : returns);
 }
 
 /* The read set of an aborted command still shows what the next one should prefetch. */
-bool vroot_write_log (vroot *of, char *const *returns, int fd)
+void log_add_abort (file_model *in, text *to)
 {
-    writer by = {.root = of, .fd = fd};
-    writeback_run (of);
-    /* The kernel reports a close () after it has returned. Unnoticed, the file would be in the next read set. */
-    if (of->plan.is_persistent)
-        fuse_serve_pending (of);
-    refresh_conclude (of);
-    locks_conclude (of);
-    reservations_conclude (of);
-    const uint64_t now_ns = pxi_clock_ns ();
-    EACH_CHANGE (at, of)
-        of->has_synced |= log_is_kept (at->node) && now_ns - at->made_ns > WRITEBACK_NS;
-    if (!of->is_aborted && of->plan.is_persistent)
-        copy_staged_back (of, false);
-    if (!of->is_aborted)
-        add_all (&by, returns);
-    if (by.has_failed)
-        root_fail (of);
-    PXI_LIST_EACH_OF (node, at, in_root, &of->nodes)
-        staging_drop (at);
-    if (of->is_aborted) {
-        by.has_failed = ftruncate (fd, 0) != 0 || lseek (fd, 0, SEEK_SET) != 0;
-        add (&by, &(record){RECORD_ABORT, of->cause, (uint64_t)of->error, .path = of->path});
-        add_reads (of, false, &by.pending);
-        locks_abandon (of);
-        flush (&by);
+    PXI_ASSERT (in->is_aborted);
+    record_add (to, &(record){RECORD_ABORT, in->cause, (uint64_t)in->error, .path = in->path});
+    add_reads (in, false, to);
+    locks_abandon (in);
+}
+
+/* A command must not publish a checkpoint of work that its commit would reject. */
+void log_add_live (file_model *in, log_sink *to)
+{
+    writer by = {in, to};
+    PXI_LIST_EACH_OF (node, at, in_model, &in->nodes) {
+        if (at->is_selected)
+            content_keep_if_unnamed (in, at);
     }
-    free (by.pending.bytes);
-    return !by.has_failed;
+    add_locks (in, &to->records);
+    add_published (in, true, &to->records);
+    if (in->live.has_new_paths)
+        add_reads (in, false, &to->records);
+    add_changes (&by, true);
+    PXI_LIST_EACH_OF (node, at, in_model, &in->nodes) {
+        if (at->is_selected)
+            add_final (&by, at, NULL);
+    }
 }

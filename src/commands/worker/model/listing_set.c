@@ -1,7 +1,7 @@
 /* Which directory listings must still hold at the commit. Validating all of them would restart every command that lists
  * a directory in which others write, so these rules make a listing binding only in two cases:
  *
- * - It follows a finished write or a lock, so it may decide which command is the last one (as in root/refresh.c).
+ * - It follows a finished write or a lock, so it may decide which command is the last one (as in model/refresh.c).
  *   A file that is still open, such as that of `> out`, is no finished write. Nor is a directory that is filled later.
  * - The command then *claims* a numbered name that the listing lacked, as when it takes the next run number. For a
  *   file, that name must still be missing. For a directory, so must all subdirectories with the same number.
@@ -11,7 +11,7 @@
  * cannot start again. A listing for whose change the command has waited is not binding. Names that the command has
  * changed itself do not count, since they are validated like any file. Nor do names that match none of the patterns for
  * which it has listed the directory (patterns.h). */
-#include "commands/worker/transaction.h"
+#include "commands/worker/model/listing_set.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -11,10 +11,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/digest.h"
 #include "base/number.h"
-#include "commands/worker/root/state.h"
+#include "commands/worker/model/state.h"
 
 #define POLL_NS UINT64_C (100000000) /* between two questions about names that are used again */
 /* A prefetched fact is not used after this time. It grows with the cost of fetching all names again. */
@@ -29,12 +28,12 @@ enum { POLL_SHARE = 20 /* such questions take at most this fraction of the time 
 
 enum { WATCHED_LOOKS = 2, NAME_BYTES = 16 /* in a listing, on average */ };
 
-static bool is_strict (const vroot *in)
+static bool is_strict (const file_model *in)
 {
     return !in->plan.ask || (in->view.turn & TURN_IS_STRICT);
 }
 
-static bool is_ordered (const vroot *in)
+static bool is_ordered (const file_model *in)
 {
     return in->view.turn & TURN_IS_ORDERED;
 }
@@ -56,14 +55,14 @@ static bool is_watched (const fact *of)
     return of->view.n_looks > WATCHED_LOOKS || of->view.was_polled;
 }
 
-static void unwatch (vroot *in, const fact *of)
+static void unwatch (file_model *in, const fact *of)
 {
     for (size_t i = 0; i < WATCHED_MAX; i++)
         in->view.watched[i] = in->view.watched[i] == of ? NULL : in->view.watched[i];
 }
 
 /* Each question confirms a few facts on the side, so that they keep up with the clock. */
-static void watch (vroot *in, fact *of, bool displaces)
+static void watch (file_model *in, fact *of, bool displaces)
 {
     if (!(of->flags & FILE_WRITES) || is_strict (in))
         return;
@@ -78,20 +77,20 @@ static void watch (vroot *in, fact *of, bool displaces)
 /* ---- what is known ---------------------------------------------------------------------------- */
 
 /* While an earlier command may still change it, nothing is known of a file's future. */
-static void confirm (const vroot *in, period *of)
+static void confirm (const file_model *in, period *of)
 {
-    of->checked_ns = pxi_clock_ns ();
+    of->checked_ns = in->feeder->now_ns ();
     if (!(in->view.turn & TURN_IS_AHEAD))
         of->until = in->view.n_replies;
 }
 
 /* The submitter looks twice at writable files, so only those are known to hold together with the rest of a reply. */
-void refresh_stamp (vroot *in, fact *of, bool is_same)
+void refresh_stamp (file_model *in, fact *of, bool is_same)
 {
     period *known = &of->view.known;
     if (!is_same || of->view.is_outdated)
         *known = (period){.since = in->view.n_replies};
-    known->checked_ns = pxi_clock_ns ();
+    known->checked_ns = in->feeder->now_ns ();
     of->view.is_outdated = false;
     if ((of->flags & FILE_WRITES) && !S_ISDIR (of->state.mode))
         confirm (in, known);
@@ -99,12 +98,12 @@ void refresh_stamp (vroot *in, fact *of, bool is_same)
         watch (in, of, false);
 }
 
-void refresh_stamp_listing (const vroot *in, fact *of)
+void refresh_stamp_listing (const file_model *in, fact *of)
 {
-    of->view.listed = (period){.since = in->view.n_replies, .checked_ns = pxi_clock_ns ()};
+    of->view.listed = (period){.since = in->view.n_replies, .checked_ns = in->feeder->now_ns ()};
 }
 
-void refresh_learn_change (const vroot *in, fact *of, const record *told)
+void refresh_learn_change (const file_model *in, fact *of, const record *told)
 {
     if (told->flags & CHANGED_ONLY_CTIME) {
         of->state.ctime_ns = told->state.ctime_ns;
@@ -113,20 +112,20 @@ void refresh_learn_change (const vroot *in, fact *of, const record *told)
         return;
     }
     of->view.is_outdated = true;
-    of->view.outdated_ns = in->view.is_refreshing ? 0 : pxi_clock_ns ();
+    of->view.outdated_ns = in->view.is_refreshing ? 0 : in->feeder->now_ns ();
     of->view.is_replaced = told->state.inode != of->state.inode || !told->state.mode;
     if (of->view.known.since == in->view.n_replies)
         of->view.known.until = 0;
 }
 
-bool refresh_has_expired (const vroot *in, const fact *of, const period *known)
+bool refresh_has_expired (const file_model *in, const fact *of, const period *known)
 {
     uint64_t n_names = in->facts.n + of->listing.size / NAME_BYTES;
     return !is_strict (in) && ((of->flags & (FILE_WRITES | FILE_TAKES_NEW)) || of->is_promised) &&
-           pxi_clock_ns () - known->checked_ns > OLD_NS + n_names * OLD_PER_NAME_NS;
+           in->feeder->now_ns () - known->checked_ns > OLD_NS + n_names * OLD_PER_NAME_NS;
 }
 
-bool refresh_is_old (const vroot *in, const fact *of, const period *known)
+bool refresh_is_old (const file_model *in, const fact *of, const period *known)
 {
     return refresh_has_expired (in, of, known) || ((of->flags & (FILE_WRITES | FILE_TAKES_NEW)) &&
                                                    known->checked_ns < in->view.refreshed_ns);
@@ -134,7 +133,7 @@ bool refresh_is_old (const vroot *in, const fact *of, const period *known)
 
 /* ---- uses ------------------------------------------------------------------------------------- */
 
-static void use (vroot *in, fact *of)
+static void use (file_model *in, fact *of)
 {
     refresh_advance (in, &of->view.known);
     of->view.needed = in->view.clock;
@@ -145,15 +144,15 @@ static void use (vroot *in, fact *of)
     of->view.is_guarded |= in->view.is_guarded;
 }
 
-void refresh_advance (vroot *in, const period *used)
+void refresh_advance (file_model *in, const period *used)
 {
     in->view.clock = (uint32_t)pxi_max (pxi_max (in->view.clock, used->since), 1);
 }
 
-bool refresh_use (vroot *in, fact *of)
+bool refresh_use (file_model *in, fact *of)
 {
     bool is_regular = S_ISREG (of->state.mode);
-    const uint64_t now_ns = pxi_clock_ns ();
+    const uint64_t now_ns = in->feeder->now_ns ();
     if (now_ns - of->view.round_ns >= ROUND_NS) {
         of->view.round_ns = now_ns;
         of->view.n_rounds++;
@@ -171,7 +170,7 @@ bool refresh_use (vroot *in, fact *of)
 }
 
 /* A stat () before each open () is no polling. */
-void refresh_open (vroot *in, const node *file)
+void refresh_open (file_model *in, const node *file)
 {
     fact *known = file->fact;
     if (!known || !may_change (known))
@@ -180,7 +179,7 @@ void refresh_open (vroot *in, const node *file)
     watch (in, known, true);
 }
 
-void refresh_close (vroot *in, const node *file)
+void refresh_close (file_model *in, const node *file)
 {
     fact *known = file->fact;
     if (known && !known->view.is_replaced)
@@ -189,7 +188,7 @@ void refresh_close (vroot *in, const node *file)
         unwatch (in, known);
 }
 
-void refresh_pin (vroot *in, fact *of)
+void refresh_pin (file_model *in, fact *of)
 {
     if (!of || of->view.is_pinned)
         return;
@@ -197,14 +196,14 @@ void refresh_pin (vroot *in, fact *of)
     unwatch (in, of);
 }
 
-void refresh_pin_node (vroot *in, const node *of)
+void refresh_pin_node (file_model *in, const node *of)
 {
     if (of->is_abandoned)
-        vroot_abort (in, ABORT_CHANGED, of->origin);
+        model_abort (in, ABORT_CHANGED, of->origin);
     refresh_pin (in, of->fact);
 }
 
-void refresh_note_write (vroot *in, fact *of, uint32_t flags)
+void refresh_note_write (file_model *in, fact *of, uint32_t flags)
 {
     refresh_pin (in, of);
     in->view.n_writes += !(flags & FILE_IS_UNVALIDATED);
@@ -217,29 +216,29 @@ static bool is_due (const fact *of)
     return of->view.needed > of->view.known.until;
 }
 
-static bool is_binding (const vroot *in, const fact *of)
+static bool is_binding (const file_model *in, const fact *of)
 {
     return is_due (of) || of->view.follows_write || (of->view.is_guarded && in->view.n_writes);
 }
 
 /* Return true if polling can excuse a binding read. A lock protects the content that is read under it. */
-static bool is_excusable (const vroot *in, const fact *of)
+static bool is_excusable (const file_model *in, const fact *of)
 {
     return of->saw & SAW_CONTENT ? !is_due (of) && !of->view.is_guarded
                                  : !is_due (of) || !is_ordered (in);
 }
 
 /* A program that locks a file expects others to have changed it before. */
-static bool is_polled (const vroot *in, const fact *of)
+static bool is_polled (const file_model *in, const fact *of)
 {
-    const uint64_t age_ns = pxi_clock_ns () - of->view.first_ns;
+    const uint64_t age_ns = in->feeder->now_ns () - of->view.first_ns;
     return of->view.was_polled ||
            transaction_is_polling (of->view.n_looks, of->view.n_rounds, age_ns) ||
            (is_open (of) && (age_ns >= FOLLOWED_NS || of->file == in->view.locking));
 }
 
 /* Return true if the command may go on with the new state of an outdated fact. */
-static bool is_renewable (const vroot *in, const fact *of)
+static bool is_renewable (const file_model *in, const fact *of)
 {
     /* An open () that appends takes back its lookup, since the commit finds the file. A renewal would lose that. */
     const bool is_unseen =
@@ -249,7 +248,7 @@ static bool is_renewable (const vroot *in, const fact *of)
 
 /* A fact keeps its old state as long as the command may turn out to poll it. A file that was read once is unlikely to
  * be read again, so its conflict is not postponed. */
-static bool is_doomed (const vroot *in, const fact *of)
+static bool is_doomed (const file_model *in, const fact *of)
 {
     return of->view.is_outdated && !is_renewable (in, of) &&
            (!is_excusable (in, of) || ((of->saw & SAW_CONTENT) && of->view.n_rounds < 2));
@@ -283,12 +282,12 @@ record refresh_describe (const fact *of)
     saw.size = file->sums.size;
     saw.flags |= file->flags & FILE_IS_RACY ? 0 : SAW_IS_STAMPED;
     if (!(of->flags & (FILE_HAS_ACL | FILE_HAS_XATTRS)) &&
-        (blocks_are_summed (file) || !(of->saw & SAW_CONTENT)))
+        (content_is_summed (file) || !(of->saw & SAW_CONTENT)))
         saw.flags |= SAW_IS_SUMMED;
     return saw;
 }
 
-bool refresh_is_settled (const vroot *in, const fact *of)
+bool refresh_is_settled (const file_model *in, const fact *of)
 {
     return may_change (of) && of->n_lookups && !is_binding (in, of) && !in->view.has_locked;
 }
@@ -296,7 +295,7 @@ bool refresh_is_settled (const vroot *in, const fact *of)
 /* The look that ends a wait is excused like those before it: a command that has seen STOP would never end if it ran
  * again after the file is removed. A look that a lock protects is not. Nor is one after a further write, which may
  * decide who finishes last, unless it only finds that the name still exists. */
-bool refresh_is_awaited (const vroot *in, const fact *of, bool has_mutex)
+bool refresh_is_awaited (const file_model *in, const fact *of, bool has_mutex)
 {
     const bool is_marker = of->state.mode && !(of->saw & SAW_CONTENT);
     return may_change (of) && of->view.was_polled && !is_due (of) && is_excusable (in, of) &&
@@ -304,7 +303,7 @@ bool refresh_is_awaited (const vroot *in, const fact *of, bool has_mutex)
            !(of->view.is_guarded && (has_mutex || in->view.has_locked));
 }
 
-bool refresh_holds_now (vroot *in, fact *of)
+bool refresh_holds_now (file_model *in, fact *of)
 {
     if (is_strict (in) || is_ordered (in))
         return false;
@@ -314,18 +313,18 @@ bool refresh_holds_now (vroot *in, fact *of)
     return of->view.known.until >= in->view.clock;
 }
 
-void refresh_conclude (vroot *in)
+void refresh_conclude (file_model *in)
 {
     TABLE_EACH (fact, at, &in->facts) {
         if (is_open (at))
             use (in, at);
         if (has_lost_update (at))
-            vroot_abort (in, ABORT_CHANGED, table_key (at));
+            model_abort (in, ABORT_CHANGED, table_key (at));
     }
 }
 
 /* Software has thousands of files, so each is confirmed once for each use. A later change only matters at the next. */
-bool refresh_is_checked (const vroot *in, fact *of)
+bool refresh_is_checked (const file_model *in, fact *of)
 {
     const bool is_confirmed = (of->flags & FILE_IS_SOFTWARE) && !in->plan.is_once &&
                               ((of->flags & FILE_IS_CACHE) || (of->view.sent && !is_due (of) &&
@@ -336,15 +335,15 @@ bool refresh_is_checked (const vroot *in, fact *of)
     return true;
 }
 
-bool vroot_take_check (vroot *of, const record *reply)
+bool refresh_take_check (file_model *in, const record *reply)
 {
-    const fact *changed = reply->kind == RECORD_ABORT ? table_find (&of->facts, reply->path) : NULL;
+    const fact *changed = reply->kind == RECORD_ABORT ? table_find (&in->facts, reply->path) : NULL;
     if (changed && may_change (changed)) {
-        of->view.is_refresh_due = true;
+        in->view.is_refresh_due = true;
     } else if (reply->kind == RECORD_ABORT) {
-        vroot_abort (of, ABORT_CHANGED, reply->path);
+        model_abort (in, ABORT_CHANGED, reply->path);
     } else if (!(reply->flags & TURN_IS_AHEAD)) {
-        TABLE_EACH (fact, at, &of->facts)
+        TABLE_EACH (fact, at, &in->facts)
             at->view.known.until = (uint32_t)pxi_max (at->view.known.until, at->view.sent);
     }
     return reply->kind == RECORD_ABORT;
@@ -364,7 +363,7 @@ static void add_check (fact *of, text *requests, text *checked)
 }
 
 /* `checked` is an array of the facts that `requests` ask about. Both are freed. */
-static void ask (vroot *in, text *requests, text *checked)
+static void ask (file_model *in, text *requests, text *checked)
 {
     record_reader reply;
     for (size_t i = 0; i < WATCHED_MAX; i++) {
@@ -372,7 +371,7 @@ static void ask (vroot *in, text *requests, text *checked)
             add_check (in->view.watched[i], requests, checked);
     }
     requests->failed |= checked->failed;
-    if (root_ask (in, requests, &reply))
+    if (model_ask (in, requests, &reply))
         catalog_learn (in, reply);
     fact **all = (void *)checked->bytes;
     for (size_t i = 0; i < checked->size / sizeof (fact *); i++) {
@@ -385,7 +384,7 @@ static void ask (vroot *in, text *requests, text *checked)
                 use (in, one);
             in->view.has_stale_pages |= is_open (one);
             if (is_doomed (in, one))
-                vroot_abort (in, ABORT_CHANGED, table_key (one));
+                model_abort (in, ABORT_CHANGED, table_key (one));
         }
     }
     free (requests->bytes);
@@ -393,15 +392,15 @@ static void ask (vroot *in, text *requests, text *checked)
     *requests = (text){0};
 }
 
-void refresh_ask (vroot *in, text *requests)
+void refresh_ask (file_model *in, text *requests)
 {
     ask (in, requests, &(text){0});
 }
 
-void refresh_run (vroot *in, uint32_t flags, text *requests)
+void refresh_run (file_model *in, uint32_t flags, text *requests)
 {
     text checked = {0};
-    in->view.refreshed_ns = is_strict (in) ? 0 : pxi_clock_ns ();
+    in->view.refreshed_ns = is_strict (in) ? 0 : in->feeder->now_ns ();
     TABLE_EACH (fact, at, &in->facts) {
         if (may_change (at) && (at->flags & flags))
             add_check (at, requests, &checked);
@@ -411,7 +410,7 @@ void refresh_run (vroot *in, uint32_t flags, text *requests)
     in->view.is_refreshing = false;
 }
 
-void refresh_check (vroot *in, fact *of)
+void refresh_check (file_model *in, fact *of)
 {
     text requests = {0}, checked = {0};
     add_check (of, &requests, &checked);
@@ -420,7 +419,7 @@ void refresh_check (vroot *in, fact *of)
 
 /* ---- new states ------------------------------------------------------------------------------- */
 
-static void forget (vroot *in, fact *of)
+static void forget (file_model *in, fact *of)
 {
     bool is_seen = of->n_lookups;
     unwatch (in, of);
@@ -438,17 +437,17 @@ static void forget (vroot *in, fact *of)
 }
 
 /* A program that uses many names again, as a build does, must not pay a round trip for each. */
-static void poll_fact (vroot *in, fact *of)
+static void poll_fact (file_model *in, fact *of)
 {
-    const uint64_t now_ns = pxi_clock_ns ();
+    const uint64_t now_ns = in->feeder->now_ns ();
     if (now_ns < in->view.poll_ns || now_ns - of->view.known.checked_ns < POLL_NS)
         return;
     refresh_check (in, of);
-    const uint64_t spent_ns = pxi_clock_ns () - now_ns;
+    const uint64_t spent_ns = in->feeder->now_ns () - now_ns;
     in->view.poll_ns = now_ns + pxi_min (pxi_max (POLL_NS, POLL_SHARE * spent_ns), OLD_NS);
 }
 
-void refresh_before_lookup (vroot *in, name *entry)
+void refresh_before_lookup (file_model *in, dentry *entry)
 {
     fact *known = entry->fact;
     if (!known || entry->is_changed || !may_change (known))
@@ -456,7 +455,7 @@ void refresh_before_lookup (vroot *in, name *entry)
     if (!known->view.is_outdated && (known->flags & FILE_WRITES))
         poll_fact (in, known);
     if (known->view.is_outdated && !is_renewable (in, known) && !is_excusable (in, known))
-        vroot_abort (in, ABORT_CHANGED, table_key (known)); /* it would poll forever */
+        model_abort (in, ABORT_CHANGED, table_key (known)); /* it would poll forever */
     if (!known->view.is_outdated || !is_renewable (in, known) || is_open (known))
         return;
     if (known->view.outdated_ns > in->view.refreshed_ns)
@@ -464,26 +463,26 @@ void refresh_before_lookup (vroot *in, name *entry)
     if (in->view.has_stale_pages || in->is_aborted)
         return; /* the view advances only as a whole */
     if (entry->node)
-        tree_abandon (entry->node);
+        tree_abandon (in, entry->node);
     forget (in, known);
-    *entry = (name){.is_stale = true};
+    *entry = (dentry){.is_stale = true};
 }
 
 /* Show an open file as it is now, after it was changed in place. */
-static void adopt (vroot *in, fact *known)
+static void adopt (file_model *in, fact *known)
 {
     node *file = known->file;
     const fact old = *known;
     use (in, known);
     if (!is_renewable (in, known)) {
-        vroot_abort (in, ABORT_CHANGED, table_key (known));
+        model_abort (in, ABORT_CHANGED, table_key (known));
         return;
     }
     forget (in, known);
     catalog_fetch (in, RECORD_WANT_FILE, 0, table_key (known));
     if (known->state.inode != old.state.inode || known->state.mode != old.state.mode ||
         known->flags & FILE_IS_HIDDEN)
-        vroot_abort (in, ABORT_CHANGED, table_key (known));
+        model_abort (in, ABORT_CHANGED, table_key (known));
     known->is_used = known->view.is_volatile = true;
     known->view.was_read &= file != in->view.locking;
     known->view.first_ns = old.view.first_ns;
@@ -498,7 +497,7 @@ static void adopt (vroot *in, fact *known)
 }
 
 /* Until the kernel has dropped the old pages, the command must see nothing newer. */
-static void adopt_all (vroot *in)
+static void adopt_all (file_model *in)
 {
     fact *first = NULL;
     TABLE_EACH (fact, at, &in->facts) {
@@ -509,9 +508,9 @@ static void adopt_all (vroot *in)
         }
     }
     uint32_t clock = in->view.clock;
-    writeback_drop_pages (in);
+    in->feeder->drop_pages (in);
     if (first && in->view.clock != clock)
-        vroot_abort (in, ABORT_CHANGED, table_key (first));
+        model_abort (in, ABORT_CHANGED, table_key (first));
     in->view.has_stale_pages = false;
     TABLE_EACH (fact, at, &in->facts) {
         if (at->file && at->file->has_stale_pages) {
@@ -522,7 +521,7 @@ static void adopt_all (vroot *in)
     }
 }
 
-void refresh_tend (vroot *in)
+void refresh_tend (file_model *in)
 {
     if (in->view.is_refresh_due)
         refresh_run (in, FILE_READS | FILE_WRITES, &(text){0});

@@ -1,55 +1,49 @@
-/* The listings and the changed names of a virtual root, for the rules in worker/transaction.c. */
+/* The directories that a command has listed, and the names that it has changed in them, for listing_set.c. */
 #include <stdlib.h>
-#include <sys/syscall.h>
 
-#include "base/clock.h"
 #include "base/number.h"
-#include "commands/worker/patterns.h"
-#include "commands/worker/root/state.h"
-
-/* Python examines each directory of sys.path by its absolute path, and then lists it. */
-bool listings_is_import (const vroot *in, const node *directory)
-{
-    if (!directory->origin || directory->has_unseen_change ||
-        !patterns_is_python ((pid_t)in->caller))
-        return false;
-    if (in->n_mappable || !(directory->flags & FILE_TAKES_NEW))
-        return true;
-    const system_call call = caller_read_call (in);
-    return call.number != SYS_openat || caller_read_byte (in, call.arguments[1]) == '/';
-}
+#include "commands/worker/model/state.h"
 
 /* A listing that was prefetched before the command saw a newer file could lack names that are older than that file. */
-void listings_prepare (vroot *in, const node *directory)
+static void prepare (file_model *in, const node *directory)
 {
     fact *known = directory->origin ? table_find (&in->facts, directory->origin) : NULL;
     if (known && known->view.listed.since < in->view.clock)
         known->view.listed.checked_ns = 0;
 }
 
-int listings_show (vroot *in, node *directory, bool may_be_import)
+static void show (file_model *in, node *directory, bool may_be_import)
 {
     fact *known = directory->origin ? table_find (&in->facts, directory->origin) : NULL;
     if (!known || (directory->flags & FILE_IS_UNVALIDATED))
-        return 0;
+        return;
     text patterns = {0};
-    listing_use use = {directory->origin, in->plan.place->home, &known->listing, pxi_clock_ns (),
-                       .is_binding = in->view.has_locked};
+    listing_use use = {directory->origin, in->plan.place->home, &known->listing,
+                       in->feeder->now_ns (), .is_binding = in->view.has_locked};
     use.may_be_import = use.is_absolute = may_be_import;
     const bool is_import = transaction_is_import (&use);
     if (is_import && !(directory->flags & FILE_TAKES_NEW))
-        return 0;
+        return;
     /* A pack may be older than a file that the command has waited for. */
     if (!is_import && in->referral.end && (directory->flags & FILE_IS_SOFTWARE))
         known->saw |= SAW_STRICT;
-    use.patterns = is_import ? NULL : patterns_find ((pid_t)in->caller, &patterns);
+    use.patterns = is_import ? NULL : in->feeder->find_patterns ((pid_t)in->caller, &patterns);
     transaction_note_listing (&in->shown, &use);
     free (patterns.bytes);
-    return 0;
+}
+
+int listings_read (file_model *in, node *directory, bool may_be_import, text *to)
+{
+    if (!may_be_import)
+        prepare (in, directory);
+    const int error = tree_list (in, directory, to);
+    if (!error)
+        show (in, directory, may_be_import);
+    return error;
 }
 
 /* Find the claims among the names that lead to a changed node. A file that is not blind is in the read set anyway. */
-static void add_claims (vroot *in, node *changed, text *to)
+static void add_claims (file_model *in, node *changed, text *to)
 {
     char path[PATH_MAX];
     for (node *at = changed; at->parent; at = at->parent) {
@@ -66,7 +60,7 @@ static void add_claims (vroot *in, node *changed, text *to)
 static uint64_t find_last_name (const node *of)
 {
     uint64_t last_ns = of->made_ns;
-    TABLE_EACH (const name, at, &of->names) {
+    TABLE_EACH (const dentry, at, &of->names) {
         if (at->node && at->node->parent == of)
             last_ns = pxi_max (last_ns, find_last_name (at->node));
     }
@@ -82,7 +76,7 @@ static uint64_t find_end (const change *step)
 }
 
 /* A heartbeat has only the claims, since the command may be about to poll the other listings. */
-void listings_add_reads (vroot *in, bool is_heartbeat, text *to)
+void listings_add_reads (file_model *in, bool is_heartbeat, text *to)
 {
     uint64_t finished_ns = UINT64_MAX;
     if (!in->shown.directories.n && !in->shown.has_failed)
@@ -95,8 +89,8 @@ void listings_add_reads (vroot *in, bool is_heartbeat, text *to)
         if (at_ns && at_ns < finished_ns)
             finished_ns = at_ns;
     }
-    PXI_LIST_EACH_OF (const node, directory, in_root, &in->nodes) {
-        TABLE_EACH (const name, at, &directory->names) {
+    PXI_LIST_EACH_OF (const node, directory, in_model, &in->nodes) {
+        TABLE_EACH (const dentry, at, &directory->names) {
             if (at->is_changed && directory->origin)
                 transaction_note_own (&in->shown, directory->origin, table_key (at));
         }
@@ -105,7 +99,7 @@ void listings_add_reads (vroot *in, bool is_heartbeat, text *to)
 }
 
 /* A search for modules is not noted in a directory that takes no new names. */
-void listings_add_fact (const vroot *in, const fact *of, text *to)
+void listings_add_fact (const file_model *in, const fact *of, text *to)
 {
     const record saw = {RECORD_SAW_LISTING, of->saw & SAW_STRICT, .path = table_key (of)};
     const bool is_narrow = !saw.flags && (of->flags & FILE_TAKES_NEW);

@@ -13,10 +13,7 @@
  * (refresh.c) if it precedes the command's writes: commands that start together under xargs can all find the file
  * empty. That would excuse a second header, too, which no user wants. So the look stays binding if what the command
  * writes first may be a header. */
-#include <sys/syscall.h>
-#include <unistd.h>
-
-#include "commands/worker/root/state.h"
+#include "commands/worker/model/state.h"
 
 static fact *fact_before (const node *file)
 {
@@ -33,9 +30,9 @@ static fact *fact_before (const node *file)
 
 enum { LOCK_BYTES_MAX = 64, LOCK_NAMES_MAX = 2 }; /* a lock may hold the pid of its owner */
 
-bool appends_is_for_lock (const vroot *in, int flags)
+bool appends_is_for_lock (const file_model *in, int flags)
 {
-    return !(flags & (O_ACCMODE | O_TRUNC | O_EXCL)) && caller_is (in, "flock");
+    return !(flags & (O_ACCMODE | O_TRUNC | O_EXCL)) && in->feeder->caller_is (in, "flock");
 }
 
 /* A file without a fact was opened in an earlier transaction, or has been published. */
@@ -49,7 +46,7 @@ bool appends_is_watched (const node *file)
                   : file->origin && file->n_open && !file->is_read && !file->is_consulted;
 }
 
-static void bind_size (vroot *in, node *file)
+static void bind_size (file_model *in, node *file)
 {
     if (file->is_published)
         live_note_read (in, file);
@@ -59,12 +56,12 @@ static void bind_size (vroot *in, node *file)
 }
 
 /* Note that the caller can know the size. A command that cannot start again is not failed on that suspicion alone. */
-static void show_size (vroot *in, node *file)
+static void show_size (file_model *in, node *file)
 {
     const bool is_exact = (in->view.turn & TURN_IS_ORDERED) || locks_may_guard (in, file);
     if (in->plan.is_once || file->is_published ||
         (!is_exact && (!in->view.is_guarded || file->size_shown == in->n_nodes)) ||
-        caller_is (in, INDIFFERENT))
+        in->feeder->caller_is (in, INDIFFERENT))
         return;
     if (is_exact)
         bind_size (in, file);
@@ -73,29 +70,28 @@ static void show_size (vroot *in, node *file)
 }
 
 /* Return true for a look that no library makes by itself. The C library examines standard output at its first use. */
-static bool is_deliberate (const vroot *in, const node *file, bool is_seek)
+static bool is_deliberate (const file_model *in, const node *file, bool is_seek)
 {
     if (in->caller != file->appender)
         return is_seek && !file->was_opened_under_lock && locks_may_guard (in, file);
-    const system_call call = is_seek ? (system_call){0} : caller_read_call (in);
-    return is_seek || (int)call.arguments[0] > STDERR_FILENO;
+    return is_seek || in->feeder->caller_does (in, CALLER_USES_OWN_DESCRIPTOR);
 }
 
-void appends_note_open (const vroot *in, node *file)
+void appends_note_open (const file_model *in, node *file)
 {
     file->appender = 0;
     file->was_opened_under_lock = locks_may_guard (in, file);
 }
 
 /* Only its removal shows that a new name was a lock. Temporary files are private, or have data. */
-void appends_note_removal (vroot *in, const node *removed)
+void appends_note_removal (file_model *in, const node *removed)
 {
     const bool is_small = S_ISDIR (removed->state.mode) ? removed->names.n <= LOCK_NAMES_MAX
                                                         : removed->state.size <= LOCK_BYTES_MAX;
     if (in->view.size_shown < removed->number || !is_small ||
         !(removed->is_locked || (removed->is_exclusive && (removed->state.mode & 077))))
         return;
-    PXI_LIST_EACH_OF (node, at, in_root, &in->nodes) {
+    PXI_LIST_EACH_OF (node, at, in_model, &in->nodes) {
         if (at->size_shown >= removed->number && appends_is_watched (at))
             bind_size (in, at);
     }
@@ -104,17 +100,17 @@ void appends_note_removal (vroot *in, const node *removed)
 /* ---- emptiness -------------------------------------------------------------------------------- */
 
 /* The creation of the file itself hides nothing from other commands that append to it. */
-static bool can_settle (vroot *in, const node *file, fact *before)
+static bool can_settle (file_model *in, const node *file, fact *before)
 {
     return !before->state.size && !before->n_lookups && in->view.n_writes == file->is_new &&
            refresh_holds_now (in, before);
 }
 
-static void note_emptiness (vroot *in, const node *file)
+static void note_emptiness (file_model *in, const node *file)
 {
     fact *before = fact_before (file);
     if (!before || !file->has_change || !file->only_appends || file->dirty != NOWHERE ||
-        in->plan.is_once || (!before->n_lookups && caller_is (in, "@(" FILTERS ")")))
+        in->plan.is_once || (!before->n_lookups && in->feeder->caller_is (in, "@(" FILTERS ")")))
         return;
     before->saw |= SAW_EMPTINESS;
     if (!before->n_lookups)
@@ -123,18 +119,18 @@ static void note_emptiness (vroot *in, const node *file)
         before->size_look = can_settle (in, file, before) ? SIZE_IS_SETTLED : SIZE_IS_BINDING;
 }
 
-void appends_note_look (vroot *in, node *file, bool is_seek)
+void appends_note_look (file_model *in, node *file, bool is_seek)
 {
     const bool is_unwritten = fact_before (file) && !file->has_change;
-    if (appends_is_watched (file) &&
-        (is_unwritten || (is_deliberate (in, file, is_seek) && !caller_is (in, INDIFFERENT))))
+    if (appends_is_watched (file) && (is_unwritten || (is_deliberate (in, file, is_seek) &&
+                                                       !in->feeder->caller_is (in, INDIFFERENT))))
         bind_size (in, file);
     if (appends_is_watched (file))
         show_size (in, file);
     note_emptiness (in, file);
 }
 
-void appends_note_write (vroot *in, node *file, const char *bytes, size_t size)
+void appends_note_write (file_model *in, node *file, const char *bytes, size_t size)
 {
     fact *before = fact_before (file);
     file->appender = in->caller;
@@ -147,7 +143,7 @@ void appends_note_write (vroot *in, node *file, const char *bytes, size_t size)
         before->size_look = SIZE_IS_BINDING;
 }
 
-void appends_describe (const vroot *in, const fact *of, record *saw)
+void appends_describe (const file_model *in, const fact *of, record *saw)
 {
     if (!(saw->flags & SAW_EMPTINESS) || of->size_look != SIZE_IS_SETTLED || in->view.has_locked)
         return;

@@ -5,12 +5,10 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
-#include "base/clock.h"
 #include "base/number.h"
 #include "base/print.h"
-#include "commands/worker/root/state.h"
+#include "commands/worker/model/state.h"
 
 enum {
     FILE_MAY = FILE_MAY_READ | FILE_MAY_WRITE | FILE_MAY_EXECUTE,
@@ -20,11 +18,12 @@ enum {
 /* ---- nodes ------------------------------------------------------------------------------------ */
 
 /* NULL: the command was aborted. */
-static node *node_new (vroot *in, const file_state *state, uint32_t flags, const char *origin,
+static node *node_new (file_model *in, const file_state *state, uint32_t flags, const char *origin,
                        const char *target)
 {
-    node *made = malloc (sizeof *made);
+    node *made = malloc (in->feeder->node_size);
     if (made) {
+        memset (made + 1, 0, in->feeder->node_size - sizeof *made);
         *made = (node){.number = ++in->n_nodes,
                        .state = *state,
                        .base = *state,
@@ -35,19 +34,18 @@ static node *node_new (vroot *in, const file_state *state, uint32_t flags, const
                        .cut = NOWHERE,
                        .dirty = NOWHERE,
                        .only_appends = true};
-        pxi_list_add_last (&in->nodes, &made->in_root);
+        pxi_list_add_last (&in->nodes, &made->in_model);
     }
     if (made && !origin == !made->origin && !target == !made->target)
         return made;
-    root_fail (in);
+    model_fail (in);
     return NULL;
 }
 
-static void node_free (node *of)
+static void node_free (file_model *in, node *of)
 {
-    pxi_list_remove (&of->in_root);
-    direct_close (of);
-    staging_drop (of);
+    pxi_list_remove (&of->in_model);
+    in->feeder->release (in, of, NODE_IS_FREED);
     table_clear (&of->names);
     free (of->leaf);
     free (of->origin);
@@ -59,28 +57,28 @@ static void node_free (node *of)
     free (of);
 }
 
-static void place_node (node *placed, node *parent, const char *leaf)
+static void place_node (const file_model *in, node *placed, node *parent, const char *leaf)
 {
     char *copy = parent ? strdup (leaf) : NULL;
     free (placed->leaf);
     placed->leaf = copy;
-    placed->made_ns = pxi_clock_ns ();
+    placed->made_ns = in->feeder->now_ns ();
     placed->parent = copy ? parent : NULL;
 }
 
 /* A file with several links may have lost the name by which it was known. */
-static bool find_place (const vroot *in, node *lost)
+static bool find_place (const file_model *in, node *lost)
 {
-    PXI_LIST_EACH_OF (node, directory, in_root, &in->nodes) {
-        TABLE_EACH (name, at, &directory->names) {
+    PXI_LIST_EACH_OF (node, directory, in_model, &in->nodes) {
+        TABLE_EACH (dentry, at, &directory->names) {
             if (at->node == lost)
-                place_node (lost, directory, table_key (at));
+                place_node (in, lost, directory, table_key (at));
         }
     }
     return lost->parent != NULL;
 }
 
-bool tree_path (const vroot *in, node *of, const char *leaf, char path[PATH_MAX])
+bool tree_path (const file_model *in, node *of, const char *leaf, char path[PATH_MAX])
 {
     if (of == in->top)
         return pxi_format (path, PATH_MAX, "/%s", leaf ? leaf : "") < PATH_MAX;
@@ -110,14 +108,12 @@ void tree_observe (node *of, uint32_t saw)
 /* ---- lookups ---------------------------------------------------------------------------------- */
 
 /* Make a mount point, or a directory above one that the submitter lacks. Below it are the submitter's names. */
-static node *host_node (vroot *in, const char *path, bool is_above)
+static node *host_node (file_model *in, const char *path, bool is_above)
 {
     char target[PATH_MAX] = "";
-    struct stat status = {.st_mode = S_IFDIR | 0755, .st_nlink = 2};
-    if (!is_above && (!binds_examine (in, path, &status) ||
-                      (S_ISLNK (status.st_mode) && readlink (path, target, sizeof target - 1) < 1)))
+    file_state state = {.mode = S_IFDIR | 0755, .n_links = 2};
+    if (!is_above && !in->feeder->examine_host (in, path, &state, target))
         return NULL;
-    file_state state = file_state_of (&status);
     state.inode = 0;
     node *made =
         node_new (in, &state, FILE_MAY_READ | FILE_MAY_EXECUTE, path, *target ? target : NULL);
@@ -128,13 +124,13 @@ static node *host_node (vroot *in, const char *path, bool is_above)
 
 /* Return true if a node is still what the submitter has. A second node for a file that the command writes
  * would not show those writes. */
-static bool is_current (vroot *in, const node *old, const fact *known)
+static bool is_current (file_model *in, const node *old, const fact *known)
 {
     if (S_ISDIR (old->state.mode))
         return S_ISDIR (known->state.mode);
     bool holds = file_state_holds (&old->base, &known->state);
     if (!holds && (old->has_scratch || !old->is_read))
-        vroot_abort (in, ABORT_CHANGED, table_key (known));
+        model_abort (in, ABORT_CHANGED, table_key (known));
     return holds;
 }
 
@@ -147,17 +143,17 @@ static void attach (node *old, fact *known)
 }
 
 /* Return the entry of in->inodes for a file of the submitter. NULL: the command was aborted. */
-static node **find_inode (vroot *in, const file_state *state)
+static node **find_inode (file_model *in, const file_state *state)
 {
     char key[FILE_KEY_SIZE];
     node **found = table_get (&in->inodes, file_state_key (state, key), sizeof *found);
     if (!found)
-        root_fail (in);
+        model_fail (in);
     return found;
 }
 
 /* Names with the same inode share a node. */
-static node *node_of_fact (vroot *in, fact *known)
+static node *node_of_fact (file_model *in, fact *known)
 {
     const file_state *state = &known->state;
     node **shared = !S_ISDIR (state->mode) && state->n_links > 1 ? find_inode (in, state) : NULL;
@@ -183,13 +179,13 @@ static node *node_of_fact (vroot *in, fact *known)
     return made;
 }
 
-static void resolve (vroot *in, node *parent, const char *leaf, name *entry)
+static void resolve (file_model *in, node *parent, const char *leaf, dentry *entry)
 {
     char path[PATH_MAX + NAME_MAX + 2];
     node *old = entry->node;
     pxi_format (path, sizeof path, "%s/%s", parent == in->top ? "" : parent->origin, leaf);
-    host_part part = mount_host_part (in, path);
-    *entry = (name){.node = old && old->is_of_host ? old : NULL};
+    host_part part = in->feeder->host_part (in, path);
+    *entry = (dentry){.node = old && old->is_of_host ? old : NULL};
     /* A JVM keeps its counters in this directory of its host, and does without them if a file has the name. */
     if (!strncmp (path, "/tmp/hsperfdata_", strlen ("/tmp/hsperfdata_")))
         entry->node = node_new (in, &(file_state){S_IFREG, 1, .size = 0}, 0, NULL, NULL);
@@ -203,10 +199,10 @@ static void resolve (vroot *in, node *parent, const char *leaf, name *entry)
     if (part == HOST_ITSELF || (part == HOST_ABOVE && known && !mode)) {
         entry->node = host_node (in, path, part == HOST_ABOVE);
     } else if (known && (known->flags & FILE_IS_HIDDEN)) {
-        in->was_overwriting |= !in->is_aborted && scratch_is_truncating (in);
+        in->was_overwriting |= !in->is_aborted && in->feeder->caller_does (in, CALLER_TRUNCATES);
         catalog_abort_hidden (in, path);
     } else if (transaction_is_special (mode)) {
-        vroot_abort (in, ABORT_SPECIAL, path);
+        model_abort (in, ABORT_SPECIAL, path);
     } else if (known) {
         entry->fact = known;
         entry->node = !mode                                ? NULL
@@ -216,18 +212,18 @@ static void resolve (vroot *in, node *parent, const char *leaf, name *entry)
     if (entry->node && entry->node == old)
         attach (old, known);
     if (entry->node && !entry->node->parent)
-        place_node (entry->node, parent, leaf);
+        place_node (in, entry->node, parent, leaf);
 }
 
 /* NULL: the command was aborted. */
-static name *find_name (vroot *in, node *parent, const char *leaf)
+static dentry *find_name (file_model *in, node *parent, const char *leaf)
 {
     refresh_pin_node (in, parent);
-    name *found = table_find (&parent->names, leaf);
+    dentry *found = table_find (&parent->names, leaf);
     if (found && !found->is_stale)
         return found;
     if (!found && !(found = table_get (&parent->names, leaf, sizeof *found)))
-        root_fail (in);
+        model_fail (in);
     else if (parent->origin && parent->state.n_links)
         resolve (in, parent, leaf, found);
     return in->is_aborted ? NULL : found;
@@ -235,15 +231,15 @@ static name *find_name (vroot *in, node *parent, const char *leaf)
 
 /* Return true, once, if the kernel is checking its entry for a retired node. It looks the name up again after any
  * answer, and that second lookup would count as a test, so the first one gets an error. */
-static bool is_revalidation (const vroot *in, name *entry)
+static bool is_revalidation (const file_model *in, dentry *entry)
 {
     uint64_t number = entry->cached;
     entry->cached = 0;
-    return number && PXI_LIST_FIND (node, at, in_root, &in->retired, at->number == number);
+    return number && PXI_LIST_FIND (node, at, in_model, &in->retired, at->number == number);
 }
 
 /* Return the `cached` of an entry in the next transaction. Only files that are written blindly need it. */
-static uint64_t cached_of (const vroot *in, const name *entry)
+static uint64_t cached_of (const file_model *in, const dentry *entry)
 {
     const node *file = entry->node;
     if (!file)
@@ -253,13 +249,13 @@ static uint64_t cached_of (const vroot *in, const name *entry)
                                                                                   : 0;
 }
 
-int tree_lookup (vroot *in, node *parent, const char *leaf, node **found, bool *is_final)
+int tree_lookup (file_model *in, node *parent, const char *leaf, node **found, bool *is_final)
 {
     if (!(parent->flags & FILE_MAY_EXECUTE))
         return EACCES;
     if (strlen (leaf) > NAME_MAX)
         return ENAMETOOLONG;
-    name *entry = table_find (&parent->names, leaf);
+    dentry *entry = table_find (&parent->names, leaf);
     if (entry && is_revalidation (in, entry))
         return ESTALE;
     const bool was_opened_blindly =
@@ -284,7 +280,7 @@ int tree_lookup (vroot *in, node *parent, const char *leaf, node **found, bool *
     return 0;
 }
 
-int tree_list (vroot *in, node *directory, text *to)
+int tree_list (file_model *in, node *directory, text *to)
 {
     refresh_pin_node (in, directory);
     const fact *known = directory->origin ? catalog_list (in, directory) : NULL;
@@ -292,12 +288,12 @@ int tree_list (vroot *in, node *directory, text *to)
         return EIO;
     for (size_t at = 0, size; known && at < known->listing.size; at += size) {
         const char *listed = known->listing.bytes + at;
-        const name *own = table_find (&directory->names, listed + 1);
+        const dentry *own = table_find (&directory->names, listed + 1);
         size = strlen (listed + 1) + 2;
         if (!own || !own->is_changed)
             text_add (to, listed, size);
     }
-    TABLE_EACH (name, at, &directory->names) {
+    TABLE_EACH (dentry, at, &directory->names) {
         if (!at->is_changed || !at->node)
             continue;
         char type = (char)IFTODT (at->node->state.mode);
@@ -305,15 +301,15 @@ int tree_list (vroot *in, node *directory, text *to)
         text_push (to, table_key (at));
     }
     errno = ENOMEM;
-    return to->failed ? root_fail (in) : 0;
+    return to->failed ? model_fail (in) : 0;
 }
 
 /* ---- changes ---------------------------------------------------------------------------------- */
 
-static int add_change (vroot *in, change *added, const char *path, const char *old_path)
+static int add_change (file_model *in, change *added, const char *path, const char *old_path)
 {
     in->live.has_changed = true;
-    added->made_ns = pxi_clock_ns ();
+    added->made_ns = in->feeder->now_ns ();
     added->path = strdup (path);
     added->old_path = old_path ? strdup (old_path) : NULL;
     if (added->path && !old_path == !added->old_path)
@@ -323,40 +319,41 @@ static int add_change (vroot *in, change *added, const char *path, const char *o
     free (added->path);
     free (added->old_path);
     errno = ENOMEM;
-    return root_fail (in);
+    return model_fail (in);
 }
 
-int tree_change (vroot *in, node *of, record_kind kind, uint32_t flags)
+int tree_change (file_model *in, node *of, record_kind kind, uint32_t flags)
 {
     char path[PATH_MAX];
     if (!of->state.n_links)
         return 0;
     if (!tree_path (in, of, NULL, path))
-        return root_abort_at (in, ABORT_UNSUPPORTED, of, NULL);
+        return model_abort_at (in, ABORT_UNSUPPORTED, of, NULL);
     of->was_written_under_lock |= kind == RECORD_WRITE && in->locks.holders.size;
     return add_change (in, &(change){kind, flags, of->state.mode, of, .parents = {of->parent}},
                        path, NULL);
 }
 
 /* Find an entry that is about to change, and its path. */
-static int open_name (vroot *in, node *parent, const char *leaf, name **entry, char path[PATH_MAX])
+static int open_name (file_model *in, node *parent, const char *leaf, dentry **entry,
+                      char path[PATH_MAX])
 {
     if (!parent->state.n_links && !parent->is_abandoned)
         return ENOENT;
     if (!(*entry = find_name (in, parent, leaf)))
         return EIO;
     if (!tree_path (in, parent, leaf, path))
-        return root_abort_at (in, ABORT_UNSUPPORTED, parent, NULL);
+        return model_abort_at (in, ABORT_UNSUPPORTED, parent, NULL);
     if (!parent->is_of_host && (~parent->flags & (FILE_MAY_WRITE | FILE_MAY_EXECUTE)))
         return EACCES;
-    const name *at = *entry;
+    const dentry *at = *entry;
     const uint32_t flags = at->fact ? at->fact->flags : (at->node ? at->node : parent)->flags;
     refresh_note_write (in, at->fact, flags);
     const bool is_allowed = at->fact || at->node ? flags & FILE_IS_CHANGEABLE : !parent->is_of_host;
-    return is_allowed ? 0 : root_abort_at (in, ABORT_NOT_WRITABLE, parent, leaf);
+    return is_allowed ? 0 : model_abort_at (in, ABORT_NOT_WRITABLE, parent, leaf);
 }
 
-static bool is_disposable (const node *parent, const name *entry)
+static bool is_disposable (const node *parent, const dentry *entry)
 {
     return entry->is_changed
                ? entry->is_disposable
@@ -369,7 +366,7 @@ static bool dispose (node *of)
     if (!of->is_new || (!S_ISDIR (of->state.mode) && of->state.n_links > 1))
         return false;
     of->flags |= FILE_IS_DISPOSABLE;
-    TABLE_EACH (name, at, &of->names) {
+    TABLE_EACH (dentry, at, &of->names) {
         if (at->node && !dispose (at->node))
             return false;
     }
@@ -381,32 +378,32 @@ static bool is_directory (const node *of)
     return of && S_ISDIR (of->state.mode);
 }
 
-static void set_name (vroot *in, node *parent, name *entry, node *now)
+static void set_name (file_model *in, node *parent, dentry *entry, node *now)
 {
     node *old = entry->node;
     if (old && !old->provenance.remover)
         old->provenance.remover = in->caller;
     if (old && old->parent == parent && !strcmp (old->leaf, table_key (entry)))
-        place_node (old, NULL, NULL);
+        place_node (in, old, NULL, NULL);
     if (now && (!now->parent || S_ISDIR (now->state.mode)))
-        place_node (now, parent, table_key (entry));
+        place_node (in, now, parent, table_key (entry));
     if (parent->state.n_links >= 2) /* most file systems count each subdirectory as a link */
         parent->state.n_links =
             (uint32_t)pxi_max (2, parent->state.n_links + is_directory (now) - is_directory (old));
     *entry =
-        (name){.node = now, .is_changed = true, .is_disposable = is_disposable (parent, entry)};
-    parent->state.mtime_ns = parent->state.ctime_ns = root_now_ns (in);
+        (dentry){.node = now, .is_changed = true, .is_disposable = is_disposable (parent, entry)};
+    parent->state.mtime_ns = parent->state.ctime_ns = model_stamp_ns (in);
     parent->sets = 0;
     parent->has_unseen_change = true;
 }
 
-static void drop_link (vroot *in, node *of)
+static void drop_link (file_model *in, node *of)
 {
     tree_observe (of, 0);
     of->state.n_links = S_ISDIR (of->state.mode) ? 0 : of->state.n_links - 1;
-    of->state.ctime_ns = root_now_ns (in);
+    of->state.ctime_ns = model_stamp_ns (in);
     if (!of->state.n_links && !of->n_open)
-        content_drop (in, of);
+        in->feeder->release (in, of, NODE_IS_UNUSED);
 }
 
 static record_kind kind_of (mode_t mode)
@@ -416,25 +413,27 @@ static record_kind kind_of (mode_t mode)
 
 /* Names in a directory that other commands may make, too, are looked up on the submitter. If it is not exported, the
  * commit fails unless it is still missing. */
-static void share_directory (vroot *in, const node *parent, node *made, fact *missing)
+static void share_directory (file_model *in, const node *parent, node *made, fact *missing)
 {
     if (!missing || !in->plan.ask || (made->flags & FILE_IS_UNVALIDATED) ||
         !((missing->flags | parent->flags) & FILE_READS))
         return;
     if (!(made->origin = strdup (table_key (missing))))
-        root_fail (in);
+        model_fail (in);
     catalog_promise (in, missing);
 }
 
-int tree_make (vroot *in, node *parent, const char *leaf, mode_t mode, const char *target,
+int tree_make (file_model *in, node *parent, const char *leaf, mode_t mode, const char *target,
                int flags, node **made)
 {
     char path[PATH_MAX];
-    name *entry;
+    dentry *entry;
+    if (S_ISCHR (mode) || S_ISBLK (mode))
+        return model_abort_at (in, ABORT_SPECIAL, parent, leaf);
     int error = open_name (in, parent, leaf, &entry, path);
     if (error || entry->node)
         return error ? error : EEXIST;
-    int64_t now_ns = root_now_ns (in);
+    int64_t now_ns = model_stamp_ns (in);
     file_state state = {mode, 1, parent->state.device, .mtime_ns = now_ns, .ctime_ns = now_ns};
     state.mode |= S_ISDIR (mode) ? parent->state.mode & S_ISGID : 0;
     state.n_links += S_ISDIR (mode);
@@ -480,10 +479,10 @@ int tree_make (vroot *in, node *parent, const char *leaf, mode_t mode, const cha
                                           : WRITE_CREATES);
 }
 
-int tree_link (vroot *in, node *old, node *parent, const char *leaf)
+int tree_link (file_model *in, node *old, node *parent, const char *leaf)
 {
     char path[PATH_MAX], old_path[PATH_MAX];
-    name *entry;
+    dentry *entry;
     int error = open_name (in, parent, leaf, &entry, path);
     if (error || entry->node)
         return error ? error : EEXIST;
@@ -491,16 +490,16 @@ int tree_link (vroot *in, node *old, node *parent, const char *leaf)
         return EXDEV;
     if (!(old->flags & FILE_IS_CHANGEABLE) || !(old->flags & (FILE_IS_OWNED | FILE_MAY_WRITE)) ||
         !tree_path (in, old, NULL, old_path))
-        return root_abort_at (in, ABORT_NOT_WRITABLE, old, NULL);
+        return model_abort_at (in, ABORT_NOT_WRITABLE, old, NULL);
     if (is_disposable (parent, entry) != !!(old->flags & FILE_IS_DISPOSABLE))
-        return root_abort_path (in, ABORT_NOT_WRITABLE,
-                                is_disposable (parent, entry) ? path : old_path);
+        return model_abort (in, ABORT_NOT_WRITABLE,
+                            is_disposable (parent, entry) ? path : old_path);
     tree_observe (old, 0);
     refresh_pin_node (in, old);
     in->view.is_guarded |= !(old->flags & FILE_IS_UNVALIDATED);
     set_name (in, parent, entry, old);
     old->state.n_links++;
-    old->state.ctime_ns = root_now_ns (in);
+    old->state.ctime_ns = model_stamp_ns (in);
     return add_change (in, &(change){RECORD_LINK, .node = old, .parents = {parent, old->parent}},
                        path, old_path);
 }
@@ -512,7 +511,7 @@ static bool may_be_mount_point (const node *parent, const node *of)
 }
 
 /* Return 0 if a node can be removed. */
-static int check_empty (vroot *in, node *removed)
+static int check_empty (file_model *in, node *removed)
 {
     text names = {0};
     if (!S_ISDIR (removed->state.mode))
@@ -525,14 +524,14 @@ static int check_empty (vroot *in, node *removed)
     return error ? error : names.size ? ENOTEMPTY : 0;
 }
 
-int tree_remove (vroot *in, node *parent, const char *leaf)
+int tree_remove (file_model *in, node *parent, const char *leaf)
 {
     char path[PATH_MAX];
-    name *entry;
+    dentry *entry;
     int error = open_name (in, parent, leaf, &entry, path);
     node *removed = error ? NULL : entry->node;
     if (may_be_mount_point (parent, removed))
-        return root_abort_path (in, ABORT_UNSUPPORTED, path);
+        return model_abort (in, ABORT_UNSUPPORTED, path);
     if (!removed || (error = check_empty (in, removed)))
         return error ? error : ENOENT;
     set_name (in, parent, entry, NULL);
@@ -546,11 +545,11 @@ int tree_remove (vroot *in, node *parent, const char *leaf)
 }
 
 /* To replace a file by rename () is a blind write, like an open () that truncates. */
-int tree_rename (vroot *in, node *parent, const char *leaf, node *new_parent, const char *new_leaf,
-                 bool replaces)
+int tree_rename (file_model *in, node *parent, const char *leaf, node *new_parent,
+                 const char *new_leaf, bool replaces)
 {
     char path[PATH_MAX], old_path[PATH_MAX];
-    name *from, *to;
+    dentry *from, *to;
     if (parent->state.device != new_parent->state.device)
         return EXDEV;
     int error = open_name (in, parent, leaf, &from, old_path);
@@ -559,16 +558,15 @@ int tree_rename (vroot *in, node *parent, const char *leaf, node *new_parent, co
         return error ? error : ENOENT;
     node *moved = from->node, *replaced = to->node;
     if (may_be_mount_point (parent, moved) || may_be_mount_point (new_parent, replaced))
-        return root_abort_path (in, ABORT_UNSUPPORTED,
-                                may_be_mount_point (parent, moved) ? old_path : path);
+        return model_abort (in, ABORT_UNSUPPORTED,
+                            may_be_mount_point (parent, moved) ? old_path : path);
     if (is_directory (moved) && parent != new_parent && !(moved->flags & FILE_MAY_WRITE))
         return EACCES;
     if (replaced == moved || (replaced && (error = check_empty (in, replaced))))
         return error;
     if (is_disposable (parent, from) != is_disposable (new_parent, to) &&
         (is_disposable (parent, from) || !dispose (moved)))
-        return root_abort_path (in, ABORT_NOT_WRITABLE,
-                                is_disposable (parent, from) ? old_path : path);
+        return model_abort (in, ABORT_NOT_WRITABLE, is_disposable (parent, from) ? old_path : path);
     /* The kernel caches a symbolic link after one lookup, so it may have been followed since. */
     bool is_file = !is_directory (moved) && !(replaced && replaced->target);
     fact *blind = replaces && is_file && to->fact && to->fact->n_lookups == 1 ? to->fact : NULL;
@@ -583,7 +581,7 @@ int tree_rename (vroot *in, node *parent, const char *leaf, node *new_parent, co
     moved->overwritten = blind;
     moved->is_replacement |= replaced && !replaced->is_new;
     moved->was_rewritten |= replaced || (to->fact && to->fact->state.mode);
-    moved->state.ctime_ns = root_now_ns (in);
+    moved->state.ctime_ns = model_stamp_ns (in);
     set_name (in, parent, from, NULL);
     set_name (in, new_parent, to, moved);
     return add_change (
@@ -591,25 +589,25 @@ int tree_rename (vroot *in, node *parent, const char *leaf, node *new_parent, co
         path, old_path);
 }
 
-static int open_attributes (vroot *in, node *of, uint32_t rights)
+static int open_attributes (file_model *in, node *of, uint32_t rights)
 {
     if (!(of->flags & FILE_IS_CHANGEABLE))
-        return root_abort_at (in, ABORT_NOT_WRITABLE, of, NULL);
+        return model_abort_at (in, ABORT_NOT_WRITABLE, of, NULL);
     if (!(of->flags & rights))
         return rights == FILE_IS_OWNED ? EPERM : EACCES;
     refresh_pin_node (in, of);
     refresh_note_write (in, of->fact, of->flags);
-    of->state.ctime_ns = root_now_ns (in);
+    of->state.ctime_ns = model_stamp_ns (in);
     return 0;
 }
 
-int tree_set_mode (vroot *in, node *of, mode_t mode)
+int tree_set_mode (file_model *in, node *of, mode_t mode)
 {
     if (S_ISREG (of->state.mode) && (mode & (S_ISUID | S_ISGID)))
-        return root_abort_at (in, ABORT_UNSUPPORTED, of, NULL);
+        return model_abort_at (in, ABORT_UNSUPPORTED, of, NULL);
     /* Where acls.c gets no calls, this may be the fallback of a program that could not copy an ACL. */
     if (in->acls.n && !in->serves_acls)
-        return root_abort_at (in, ABORT_OWNER, of, NULL);
+        return model_abort_at (in, ABORT_OWNER, of, NULL);
     int error = open_attributes (in, of, FILE_IS_OWNED);
     if (error)
         return error;
@@ -622,13 +620,13 @@ int tree_set_mode (vroot *in, node *of, mode_t mode)
     return tree_change (in, of, RECORD_SET, SET_MODE);
 }
 
-int tree_set_time (vroot *in, node *of, const int64_t *mtime_ns)
+int tree_set_time (file_model *in, node *of, const int64_t *mtime_ns)
 {
     int error = open_attributes (in, of, mtime_ns ? FILE_IS_OWNED : FILE_IS_OWNED | FILE_MAY_WRITE);
     if (error)
         return error;
     if (!(of->flags & FILE_IS_OWNED)) /* the commit could not set the time */
-        return root_abort_at (in, ABORT_UNSUPPORTED, of, NULL);
+        return model_abort_at (in, ABORT_UNSUPPORTED, of, NULL);
     of->state.mtime_ns = mtime_ns ? *mtime_ns : of->state.ctime_ns;
     of->sets = mtime_ns ? SET_MTIME : SET_WRITTEN;
     if (mtime_ns)
@@ -638,13 +636,13 @@ int tree_set_time (vroot *in, node *of, const int64_t *mtime_ns)
 
 /* ---- transactions ----------------------------------------------------------------------------- */
 
-bool tree_open (vroot *in)
+bool tree_open (file_model *in)
 {
     in->top = host_node (in, "/", true);
     return in->top != NULL;
 }
 
-static void clear_changes (vroot *in)
+static void clear_changes (file_model *in)
 {
     EACH_CHANGE (at, in) {
         free (at->path);
@@ -658,29 +656,29 @@ static void clear_changes (vroot *in)
     table_clear (&in->inodes);
 }
 
-void tree_close (vroot *in)
+void tree_close (file_model *in)
 {
     transaction_clear_listings (&in->shown);
     clear_changes (in);
-    PXI_LIST_EACH_OF_SAFE (node, at, in_root, &in->nodes)
-        node_free (at);
-    PXI_LIST_EACH_OF_SAFE (node, at, in_root, &in->retired)
-        node_free (at);
+    PXI_LIST_EACH_OF_SAFE (node, at, in_model, &in->nodes)
+        node_free (in, at);
+    PXI_LIST_EACH_OF_SAFE (node, at, in_model, &in->retired)
+        node_free (in, at);
 }
 
-void tree_abandon (node *of)
+void tree_abandon (file_model *in, node *of)
 {
     of->fact = of->tentative = NULL;
     of->is_abandoned = true;
     of->state.n_links = 0;
-    place_node (of, NULL, NULL);
+    place_node (in, of, NULL, NULL);
 }
 
-void tree_forget (node *of, uint64_t n)
+void tree_forget (file_model *in, node *of, uint64_t n)
 {
     of->n_kernel -= n;
     if (!of->n_kernel && of->is_retired)
-        node_free (of);
+        node_free (in, of);
 }
 
 /* Return true if this host has the only copy of a node, or of the changes to it. */
@@ -688,7 +686,7 @@ static bool is_private (const node *of)
 {
     if (!of->state.n_links)
         return false;
-    TABLE_EACH (name, at, &of->names) {
+    TABLE_EACH (dentry, at, &of->names) {
         if (at->is_disposable)
             return true;
     }
@@ -697,12 +695,12 @@ static bool is_private (const node *of)
 
 /* Directories that the kernel knows stay, since processes may be in them. So do mount points, open files, disposable
  * changes, and the ancestors of all these. */
-static void mark_staying (vroot *in)
+static void mark_staying (file_model *in)
 {
-    PXI_LIST_EACH_OF (node, at, in_root, &in->nodes) {
+    PXI_LIST_EACH_OF (node, at, in_model, &in->nodes) {
         bool is_used = (S_ISDIR (at->state.mode) && at->n_kernel) || at->is_of_host || at->n_open ||
                        is_private (at);
-        TABLE_EACH (name, entry, &at->names) {
+        TABLE_EACH (dentry, entry, &at->names) {
             if (entry->is_disposable && entry->node)
                 entry->node->stays = true;
         }
@@ -728,7 +726,7 @@ static bool is_exact (const node *of)
            (!of->cut || (before ? before->n_lookups : of->is_new || tree_is_held (of)));
 }
 
-void tree_forget_changes (node *of)
+void tree_forget_changes (file_model *in, node *of)
 {
     of->is_new = of->is_needed = of->has_change = false;
     of->is_untested = of->is_exclusive = of->is_lock_file = of->was_rewritten = false;
@@ -736,29 +734,30 @@ void tree_forget_changes (node *of)
     of->only_appends = true;
     of->cut = of->dirty = NOWHERE;
     of->gap = of->extents.size = 0;
-    streams_forget (of);
+    in->feeder->release (in, of, NODE_IS_COMMITTED);
     of->sets = 0;
 }
 
 /* A file that stays open keeps its old base unless it is exact, and then conflicts when the command depends on it. */
-static void rebase_node (vroot *in, node *of, record_reader written)
+static void rebase_node (file_model *in, node *of, record_reader written)
 {
     bool takes_state = is_exact (of);
     char path[PATH_MAX];
     table old = of->names;
     of->names = (table){0};
-    TABLE_EACH (name, at, &old) {
+    TABLE_EACH (dentry, at, &old) {
         bool is_own = at->is_disposable ||
                       (at->node && at->node->has_change && (at->node->flags & FILE_IS_DISPOSABLE));
         bool stays = is_own || (at->node && at->node->stays);
         uint64_t cached = stays ? 0 : cached_of (in, at);
-        name *kept = stays || cached ? table_get (&of->names, table_key (at), sizeof *kept) : NULL;
+        dentry *kept =
+            stays || cached ? table_get (&of->names, table_key (at), sizeof *kept) : NULL;
         if (kept)
-            *kept = (name){.node = stays ? at->node : NULL,
-                           .cached = cached,
-                           .is_changed = is_own,
-                           .is_disposable = is_own,
-                           .is_stale = !is_own};
+            *kept = (dentry){.node = stays ? at->node : NULL,
+                             .cached = cached,
+                             .is_changed = is_own,
+                             .is_disposable = is_own,
+                             .is_stale = !is_own};
     }
     table_clear (&old);
     of->fact = of->tentative = of->overwritten = NULL;
@@ -767,7 +766,7 @@ static void rebase_node (vroot *in, node *of, record_reader written)
     if (in->changes.size && tree_path (in, of, NULL, path)) {
         free (of->origin);
         if (!(of->origin = strdup (path)))
-            root_fail (in);
+            model_fail (in);
     }
     for (record told; takes_state && of->origin && record_next (&written, &told);) {
         if (strcmp (told.path, of->origin))
@@ -776,7 +775,7 @@ static void rebase_node (vroot *in, node *of, record_reader written)
         content_renew_sums (in, of);
         of->base = told.state;
     }
-    tree_forget_changes (of);
+    tree_forget_changes (in, of);
     of->provenance = (provenance){0};
     of->is_reserved = false;
     of->locks = 0;
@@ -784,37 +783,38 @@ static void rebase_node (vroot *in, node *of, record_reader written)
     of->lock_path = NULL;
 }
 
-void vroot_rebase (vroot *of, record_reader written)
+void tree_rebase (file_model *in, record_reader written)
 {
-    if (!of->facts.n && !of->changes.size &&
-        !PXI_LIST_FIND (node, at, in_root, &of->nodes, tree_is_held (at) && !at->n_open))
+    if (!in->facts.n && !in->changes.size &&
+        !PXI_LIST_FIND (node, at, in_model, &in->nodes, tree_is_held (at) && !at->n_open))
         return;
-    transaction_clear_listings (&of->shown);
-    mark_staying (of);
-    PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
+    transaction_clear_listings (&in->shown);
+    mark_staying (in);
+    PXI_LIST_EACH_OF (node, at, in_model, &in->nodes) {
         if (at->stays)
-            rebase_node (of, at, written);
+            rebase_node (in, at, written);
     }
-    PXI_LIST_EACH_OF_SAFE (node, at, in_root, &of->nodes) {
+    PXI_LIST_EACH_OF_SAFE (node, at, in_model, &in->nodes) {
         if (at->stays) {
             at->stays = false;
             continue;
         }
-        content_drop (of, at);
-        pxi_list_remove (&at->in_root);
-        pxi_list_add_last (&of->retired, &at->in_root);
+        in->feeder->release (in, at, NODE_IS_UNUSED);
+        pxi_list_remove (&at->in_model);
+        pxi_list_add_last (&in->retired, &at->in_model);
         at->fact = at->tentative = at->overwritten = NULL;
         at->parent = NULL;
         at->is_retired = true;
-        tree_forget (at, 0);
+        tree_forget (in, at, 0);
     }
-    clear_changes (of);
-    locks_rebase (of);
-    catalog_clear (of);
-    PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
+    clear_changes (in);
+    locks_rebase (in);
+    catalog_clear (in);
+    PXI_LIST_EACH_OF (node, at, in_model, &in->nodes) {
         bool is_linkable = S_ISREG (at->state.mode) && at->state.n_links && at->base.inode;
-        node **shared = is_linkable ? find_inode (of, &at->base) : NULL;
+        node **shared = is_linkable ? find_inode (in, &at->base) : NULL;
         if (shared)
             *shared = at;
     }
+    model_check (in);
 }

@@ -6,20 +6,12 @@
  * those that it wrote under a lock. */
 #include <stdlib.h>
 #include <string.h>
-#include <sys/syscall.h>
 
 #include "base/print.h"
 #include "commands/protocol/protocol.h"
-#include "commands/worker/root/state.h"
+#include "commands/worker/model/state.h"
 
 enum { USE_WAS_REMOVED = 1, USE_HAS_DATA = 2, USE_IS_LOCK = 4 }; /* of a path, so far in the log */
-
-/* The kernel does not pass the flags of an open () to its lookup, but the caller is still in that system call. */
-bool scratch_is_truncating (const vroot *in)
-{
-    const system_call call = caller_read_call (in);
-    return call.number == SYS_openat && (call.arguments[2] & O_TRUNC);
-}
 
 static uint32_t uses_of (const table *all, const char *path)
 {
@@ -71,7 +63,7 @@ static bool is_scratch (const change *step, uint32_t uses)
 }
 
 /* Mark the temporary files and directories that hold data, which tells them from locks. */
-static void find_data (const vroot *of, table *uses)
+static void find_data (const file_model *of, table *uses)
 {
     char path[PATH_MAX];
     EACH_CHANGE (at, of) {
@@ -107,15 +99,13 @@ static void add_path (text *note, const char *mark, const char *path)
     text_push (note, path);
 }
 
-void vroot_note_scratch (const vroot *of, text *note)
+void scratch_add_note (const file_model *in, text *note)
 {
     table all = {0};
     size_t n_locks = 0;
-    if (!of)
-        return;
-    find_data (of, &all);
-    const bool has_any = all.n || of->was_overwriting;
-    EACH_CHANGE (at, of) {
+    find_data (in, &all);
+    const bool has_any = all.n || in->was_overwriting;
+    EACH_CHANGE (at, in) {
         if (!has_any)
             break;
         const uint32_t uses = uses_of (&all, at->path);
@@ -129,7 +119,7 @@ void vroot_note_scratch (const vroot *of, text *note)
             add_use (&all, at->path, at->node->is_new ? 0 : USE_WAS_REMOVED);
         }
     }
-    if (of->was_overwriting && !of->locks.holders.size)
-        add_path (note, COMMAND_OVERWRITTEN, of->path);
+    if (in->was_overwriting && !in->locks.holders.size)
+        add_path (note, COMMAND_OVERWRITTEN, in->path);
     table_clear (&all);
 }

@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "commands/worker/root/state.h"
+#include "commands/worker/model/state.h"
 
 /* The paths of the selected changes. */
 typedef struct selection {
@@ -71,11 +71,11 @@ static void add_paths (selection *to, const change *step)
 }
 
 /* A change has the path of only one link of its file, which need not be the one that the command has opened. */
-static void find_live_links (vroot *in)
+static void find_live_links (file_model *in)
 {
     char path[PATH_MAX];
-    PXI_LIST_EACH_OF (node, directory, in_root, &in->nodes) {
-        TABLE_EACH (name, at, &directory->names) {
+    PXI_LIST_EACH_OF (node, directory, in_model, &in->nodes) {
+        TABLE_EACH (dentry, at, &directory->names) {
             node *file = at->node;
             if (file && S_ISREG (file->state.mode) && file->state.n_links > 1 &&
                 tree_path (in, directory, table_key (at), path))
@@ -84,7 +84,7 @@ static void find_live_links (vroot *in)
     }
 }
 
-static bool is_live (vroot *in, const change *step)
+static bool is_live (file_model *in, const change *step)
 {
     char path[PATH_MAX];
     char *const *patterns = in->plan.live;
@@ -98,7 +98,7 @@ static bool is_live (vroot *in, const change *step)
 
 static bool is_empty (const node *of)
 {
-    TABLE_EACH (const name, at, &of->names) {
+    TABLE_EACH (const dentry, at, &of->names) {
         if (at->is_changed)
             return false;
     }
@@ -140,7 +140,7 @@ static bool select_replaced (const change *step)
 
 /* Select the withheld changes whose paths a later, selected change reuses or moves, because they cannot be committed
  * after it. Return true if there are any. */
-static bool select_overtaken (vroot *in, bool *failed)
+static bool select_overtaken (file_model *in, bool *failed)
 {
     const change *all = (const void *)in->changes.bytes;
     selection later = {0};
@@ -159,9 +159,9 @@ static bool select_overtaken (vroot *in, bool *failed)
 }
 
 /* Set `is_selected` of the nodes whose changes are published. */
-static void select_all (vroot *in, selection *made)
+static void select_all (file_model *in, selection *made)
 {
-    PXI_LIST_EACH_OF (node, at, in_root, &in->nodes)
+    PXI_LIST_EACH_OF (node, at, in_model, &in->nodes)
         at->is_selected = at->has_live_link = false;
     find_live_links (in);
     EACH_CHANGE (at, in)
@@ -188,56 +188,46 @@ static void select_all (vroot *in, selection *made)
     }
     errno = ENOMEM;
     if (made->failed)
-        root_fail (in);
+        model_fail (in);
 }
 
 /* ---- before a publication --------------------------------------------------------------------- */
 
-static vroot_live state_of (const node *file)
+static live_state state_of (const node *file)
 {
     if (!groups_are_sure (file)) /* its chown () may be still to come */
-        return VROOT_LIVE_OPEN;
+        return LIVE_OPEN;
     if (!file->n_open || !S_ISREG (file->state.mode) || !file->state.n_links ||
         (file->cut == NOWHERE && file->dirty >= file->published_size))
-        return VROOT_LIVE_READY;
+        return LIVE_READY;
     bool is_checkpoint = file->is_published || (file->fact && (file->fact->saw & SAW_CONTENT));
-    return is_checkpoint && file->cut != NOWHERE ? VROOT_LIVE_TRUNCATED : VROOT_LIVE_OPEN;
+    return is_checkpoint && file->cut != NOWHERE ? LIVE_TRUNCATED : LIVE_OPEN;
 }
 
-vroot_live vroot_select_live (vroot *of)
+live_state live_select (file_model *in)
 {
     selection paths = {0};
-    vroot_live found = VROOT_LIVE_NONE;
-    select_all (of, &paths);
-    of->live.has_changed = of->live.has_closed = of->live.has_new_paths = false;
+    live_state found = LIVE_NONE;
+    select_all (in, &paths);
+    in->live.has_changed = in->live.has_closed = in->live.has_new_paths = false;
     TABLE_EACH (bool, at, &paths.changed) {
-        const fact *known = table_find (&of->facts, table_key (at));
-        of->live.has_new_paths |= known && !known->is_live;
+        const fact *known = table_find (&in->facts, table_key (at));
+        in->live.has_new_paths |= known && !known->is_live;
     }
     selection_clear (&paths);
-    EACH_CHANGE (at, of) {
+    EACH_CHANGE (at, in) {
         if (at->node->is_selected && state_of (at->node) > found)
             found = state_of (at->node);
         /* An empty file may get data without a further change. */
-        of->live.has_changed |= at->node->is_exclusive && at->node->n_open && !at->node->state.size;
+        in->live.has_changed |= at->node->is_exclusive && at->node->n_open && !at->node->state.size;
     }
-    return of->is_aborted ? VROOT_LIVE_NONE : found;
-}
-
-bool vroot_has_live_changes (const vroot *of)
-{
-    return of->plan.live && of->live.has_changed && !of->is_aborted;
-}
-
-bool vroot_has_closed_live (const vroot *of)
-{
-    return of->live.has_closed;
+    return in->is_aborted ? LIVE_NONE : found;
 }
 
 /* ---- after it --------------------------------------------------------------------------------- */
 
 /* A publication with new names has validated the listings so far. Later ones must have those names. */
-static void release_listing (vroot *in, fact *directory)
+static void release_listing (file_model *in, fact *directory)
 {
     directory->has_live_names = true;
     if (!in->live.has_new_paths)
@@ -247,7 +237,7 @@ static void release_listing (vroot *in, fact *directory)
 }
 
 /* Below a moved directory the submitter now has other files, so those facts are fetched again. */
-static void release_facts (vroot *in, const selection *paths)
+static void release_facts (file_model *in, const selection *paths)
 {
     TABLE_EACH (fact, at, &in->facts) {
         const char *path = table_key (at);
@@ -267,7 +257,7 @@ static void release_facts (vroot *in, const selection *paths)
 }
 
 /* The publication has outdated the facts about all names of its files. */
-static void release_links (vroot *in)
+static void release_links (file_model *in)
 {
     char key[FILE_KEY_SIZE];
     TABLE_EACH (fact, at, &in->facts) {
@@ -286,19 +276,19 @@ static void release_links (vroot *in)
 }
 
 /* Return the state of a file on the submitter; zeros if it is missing, or if the command was aborted. */
-static file_state ask_state (vroot *in, const node *file)
+static file_state ask_state (file_model *in, const node *file)
 {
     text request = {0};
     record_reader reply = {0};
     record told = {0};
     record_add (&request, &(record){RECORD_WANT_FILE, .path = file->origin});
-    const bool is_told = root_ask (in, &request, &reply) && record_next (&reply, &told);
+    const bool is_told = model_ask (in, &request, &reply) && record_next (&reply, &told);
     free (request.bytes);
     return is_told ? told.state : (file_state){0};
 }
 
 /* The reply to a publication lacks a file that has only changed under another name, or has lost that name. */
-static void renew_base (vroot *in, node *file)
+static void renew_base (file_model *in, node *file)
 {
     const file_state now = ask_state (in, file);
     const bool is_modified = file->dirty != NOWHERE || file->cut != NOWHERE || file->sets;
@@ -308,7 +298,7 @@ static void renew_base (vroot *in, node *file)
 }
 
 /* If the command finds another name of this file, it gets a new node with the submitter's state. */
-static void forget_inode (vroot *in, const node *file)
+static void forget_inode (file_model *in, const node *file)
 {
     char key[FILE_KEY_SIZE];
     node **shared = table_find (&in->inodes, file_state_key (&file->base, key));
@@ -316,7 +306,7 @@ static void forget_inode (vroot *in, const node *file)
         *shared = NULL;
 }
 
-static void rebase (vroot *in, node *of, const table *states)
+static void rebase (file_model *in, node *of, const table *states)
 {
     char path[PATH_MAX];
     const bool has_path = tree_path (in, of, NULL, path);
@@ -339,16 +329,16 @@ static void rebase (vroot *in, node *of, const table *states)
     }
     free (of->origin);
     if (!(of->origin = strdup (path)))
-        root_fail (in);
+        model_fail (in);
     const file_state *now = table_find (states, path);
     if (now && of->is_published)
         of->base = *now;
     else if (of->is_published && of->is_selected && of->origin)
         renew_base (in, of);
-    tree_forget_changes (of);
+    tree_forget_changes (in, of);
 }
 
-static void remove_selected_changes (vroot *in)
+static void remove_selected_changes (file_model *in)
 {
     change *left = (void *)in->changes.bytes;
     EACH_CHANGE (at, in) {
@@ -362,7 +352,7 @@ static void remove_selected_changes (vroot *in)
     in->changes.size = (size_t)((char *)left - in->changes.bytes);
 }
 
-void vroot_take_published (vroot *of, record_reader changed)
+void live_take_published (file_model *in, record_reader changed)
 {
     selection paths = {0};
     table states = {0};
@@ -372,20 +362,21 @@ void vroot_take_published (vroot *of, record_reader changed)
         if (state)
             *state = told.state;
     }
-    select_all (of, &paths);
-    release_facts (of, &paths);
-    release_links (of);
-    PXI_LIST_EACH_OF (node, at, in_root, &of->nodes) {
+    select_all (in, &paths);
+    release_facts (in, &paths);
+    release_links (in);
+    PXI_LIST_EACH_OF (node, at, in_model, &in->nodes) {
         if (at->is_selected || (at->origin && is_below_moved (&paths, at->origin)))
-            rebase (of, at, &states);
+            rebase (in, at, &states);
     }
     selection_clear (&paths);
     table_clear (&states);
-    remove_selected_changes (of);
+    remove_selected_changes (in);
+    model_check (in);
 }
 
 /* The size differs if the publication has appended behind other commands. */
-void live_note_read (vroot *in, node *file)
+void live_note_read (file_model *in, node *file)
 {
     if (!file->is_published || file->is_consulted || !file->origin || !file->state.n_links ||
         !file->cut || !in->plan.ask)
@@ -394,16 +385,16 @@ void live_note_read (vroot *in, node *file)
     const file_state now = ask_state (in, file);
     if (!in->is_aborted && (now.inode != file->base.inode || now.mtime_ns != file->base.mtime_ns ||
                             now.size != file->published_size))
-        vroot_abort (in, ABORT_SHARED_LIVE, file->origin);
+        model_abort (in, ABORT_SHARED_LIVE, file->origin);
 }
 
 /* A directory that another command has reserved may appear later. */
-void vroot_take_unpublished (vroot *of, const record *refusal)
+void live_take_unpublished (file_model *in, const record *refusal)
 {
-    const fact *known = refusal ? table_find (&of->facts, refusal->path) : NULL;
-    of->live.has_changed = true;
+    const fact *known = refusal ? table_find (&in->facts, refusal->path) : NULL;
+    in->live.has_changed = true;
     if (refusal && refusal->flags != ABORT_CHANGED)
-        vroot_abort (of, (abort_cause)refusal->flags, refusal->path);
+        model_abort (in, (abort_cause)refusal->flags, refusal->path);
     else if (refusal && !(known && (known->flags & FILE_IS_RESERVED)))
-        vroot_take_check (of, refusal);
+        refresh_take_check (in, refusal);
 }

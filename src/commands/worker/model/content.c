@@ -1,160 +1,39 @@
-/* The bytes of regular files. A file keeps a prefix on the submitter for as long as the command does not write into it,
+/* Opening, reading and writing regular files. The model keeps their sizes and the ranges that were written, and the
+ * feeder keeps their bytes. A file keeps a prefix on the submitter for as long as the command does not write into it,
  * so an append fetches nothing. */
 #include <errno.h>
 #include <fnmatch.h>
-#include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/clock.h"
-#include "base/descriptor.h"
 #include "base/digest.h"
-#include "base/file.h"
 #include "base/number.h"
-#include "base/print.h"
-#include "commands/worker/root/state.h"
+#include "commands/worker/model/state.h"
+
+/* Checksums show that a file whose ctime has changed still has the same content. Each later validation reads it. */
+#define SUMMED_BYTES_MAX (UINT64_C (64) << 20)
 
 enum { OPEN_FOR_EXEC = 040 /* the kernel's __FMODE_EXEC */ };
-enum { FILES_PER_DIRECTORY = 512 /* some file systems search a directory from its start */ };
 enum {
     EXTENTS_MAX = 1 << 16 /* of a file in a log; more are joined with the bytes between them */
 };
 
-/* Most commands write few files, and need no subdirectory. */
-static void name_scratch (const vroot *in, const node *of, char path[PATH_MAX])
-{
-    unsigned long long number = of->number;
-    if (number < FILES_PER_DIRECTORY)
-        pxi_format (path, PATH_MAX, "%s/file-%llx", in->scratch, number);
-    else
-        pxi_format (path, PATH_MAX, "%s/%llx/%llx", in->scratch, number / FILES_PER_DIRECTORY,
-                    number);
-}
-
-static int open_scratch (vroot *in, const node *of)
-{
-    char path[PATH_MAX];
-    if (!root_make_scratch (in)) {
-        root_fail (in);
-        return -1;
-    }
-    name_scratch (in, of, path);
-    int fd = open (path, O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
-    if (fd < 0 && errno == ENOENT && mkdir (dirname (strdupa (path)), S_IRWXU) == 0)
-        fd = open (path, O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
-    if (fd < 0)
-        root_fail (in);
-    return fd;
-}
-
-static void close_written (vroot *in)
-{
-    if (in->written)
-        pxi_descriptor_close (in->written_fd);
-    in->written = NULL;
-}
-
-/* Programs write a file in many small pieces, so its descriptor is kept. -1: the command was aborted. */
-static int keep_scratch (vroot *in, const node *file)
-{
-    if (in->written != file) {
-        close_written (in);
-        in->written_fd = open_scratch (in, file);
-        in->written = in->written_fd < 0 ? NULL : file;
-    }
-    return in->written_fd;
-}
-
-/* Empty the write buffer. A full disk aborts the command, so it does not matter that its write () has returned. */
-static bool flush (vroot *in)
-{
-    write_buffer *of = &in->unwritten;
-    if (!of->file)
-        return true;
-    int fd = keep_scratch (in, of->file);
-    of->file = NULL;
-    return fd >= 0 &&
-           (pxi_file_write_at (fd, of->bytes, of->size, (off_t)of->begin) || !root_fail (in));
-}
-
-int content_scratch (vroot *in, node *of)
-{
-    return in->unwritten.file != of || flush (in) ? open_scratch (in, of) : -1;
-}
-
-/* Return a descriptor with all that was written to a file, which the root owns. -1: the command was aborted. */
-static int open_written (vroot *in, node *file)
-{
-    if (file->staged.path)
-        return staging_open (in, file);
-    return in->unwritten.file != file || flush (in) ? keep_scratch (in, file) : -1;
-}
-
-/* False: errno says why. */
-static bool store (vroot *in, node *file, const char *bytes, size_t size, uint64_t offset)
-{
-    if (!file->staged.path && (buffer_add (in, file, bytes, size, offset) ||
-                               (flush (in) && buffer_add (in, file, bytes, size, offset))))
-        return true;
-    int fd = open_written (in, file);
-    return fd >= 0 && pxi_file_write_at (fd, bytes, size, (off_t)offset);
-}
-
-void content_close (vroot *in, node *file)
-{
-    if (file->has_change && !file->closed_ns)
-        file->closed_ns = pxi_clock_ns ();
-    direct_close (file);
-    staging_close (in, file);
-}
-
-void content_drop (vroot *in, node *of)
-{
-    char path[PATH_MAX];
-    if (in->written == of)
-        close_written (in);
-    if (in->unwritten.file == of)
-        buffer_release (&in->unwritten);
-    if (of->state.n_links)
-        streams_forget (of);
-    else
-        streams_drop (in, of);
-    direct_close (of);
-    staging_drop (of);
-    name_scratch (in, of, path);
-    if (of->has_scratch)
-        unlink (path);
-    of->has_scratch = false;
-}
-
-void content_prune (const vroot *in)
-{
-    char path[PATH_MAX];
-    if (!in->has_scratch)
-        return;
-    for (node at = {.number = pxi_max (in->n_pruned, FILES_PER_DIRECTORY)}; at.number < in->n_nodes;
-         at.number += FILES_PER_DIRECTORY) {
-        name_scratch (in, &at, path);
-        rmdir (dirname (path));
-    }
-}
-
 /* The step of the log comes at the open (), when the file is sure to be writable. It gets the final content. It never
  * creates a file that is gone by then: the command might not have, or with another mode. */
-static int begin_change (vroot *in, node *file)
+static int begin_change (file_model *in, node *file)
 {
     bool had_change = file->has_change;
     file->has_change = true;
     return had_change ? 0 : tree_change (in, file, RECORD_WRITE, 0);
 }
 
-static int touch (vroot *in, node *file)
+static int touch (file_model *in, node *file)
 {
     if (!(file->flags & FILE_IS_CHANGEABLE))
-        return root_abort_at (in, ABORT_NOT_WRITABLE, file, NULL);
+        return model_abort_at (in, ABORT_NOT_WRITABLE, file, NULL);
     if (file->state.mode & (S_ISUID | S_ISGID))
-        return root_abort_at (in, ABORT_UNSUPPORTED, file, NULL);
-    file->state.mtime_ns = file->state.ctime_ns = root_now_ns (in);
+        return model_abort_at (in, ABORT_UNSUPPORTED, file, NULL);
+    file->state.mtime_ns = file->state.ctime_ns = model_stamp_ns (in);
     file->sets = SET_WRITTEN;
     refresh_pin_node (in, file);
     refresh_note_write (in, file->fact, file->flags);
@@ -164,7 +43,7 @@ static int touch (vroot *in, node *file)
 /* The name no longer shows anything of the submitter's file, so further lookups do not count. */
 static void detach (node *file, fact *replaced)
 {
-    name *entry = file->parent ? table_find (&file->parent->names, file->leaf) : NULL;
+    dentry *entry = file->parent ? table_find (&file->parent->names, file->leaf) : NULL;
     if (entry && entry->fact == replaced && file->state.n_links == 1)
         entry->fact = NULL;
 }
@@ -174,7 +53,7 @@ static bool is_library (const char *leaf)
     return leaf && (!fnmatch ("*.so", leaf, 0) || !fnmatch ("*.so.[0-9]*", leaf, 0));
 }
 
-int content_open (vroot *in, node *file, int flags)
+int content_open (file_model *in, node *file, int flags)
 {
     bool writes = (flags & O_ACCMODE) != O_RDONLY || (flags & O_TRUNC);
     uint32_t rights = (flags & OPEN_FOR_EXEC             ? FILE_MAY_EXECUTE
@@ -189,7 +68,7 @@ int content_open (vroot *in, node *file, int flags)
         return EACCES;
     /* A disposable file may be replaced or locked unread. The submitter refuses its blocks. */
     if (!(file->flags & (FILE_READS | FILE_IS_DISPOSABLE)))
-        return root_abort_at (in, ABORT_NOT_EXPORTED, file, NULL);
+        return model_abort_at (in, ABORT_NOT_EXPORTED, file, NULL);
     const bool may_be_blind = (file->flags & FILE_WRITES) && looked && looked->n_lookups,
                is_for_lock = (may_be_blind || file->is_published) && !(flags & OPEN_FOR_EXEC) &&
                              appends_is_for_lock (in, flags);
@@ -212,50 +91,74 @@ int content_open (vroot *in, node *file, int flags)
     if (!writes && !(flags & OPEN_FOR_EXEC) && !is_library (file->leaf))
         groups_open (in, file);
     file->is_code |= (flags & OPEN_FOR_EXEC) || is_library (file->leaf);
-    return flags & O_TRUNC ? content_resize (in, file, 0) : writes ? begin_change (in, file) : 0;
+    const int error = flags & O_TRUNC ? content_resize (in, file, 0)
+                      : writes        ? begin_change (in, file)
+                                      : 0;
+    if ((flags & (O_ACCMODE | O_APPEND)) == (O_RDWR | O_APPEND))
+        tree_observe (file, 0);
+    return error;
 }
 
-int content_read (vroot *in, node *file, char *to, size_t *size, uint64_t offset)
+int content_create (file_model *in, node *parent, const char *leaf, mode_t mode, int flags,
+                    node **made)
+{
+    if (mode & (S_ISUID | S_ISGID))
+        return model_abort_at (in, ABORT_UNSUPPORTED, parent, leaf);
+    const int error =
+        tree_make (in, parent, leaf, mode, NULL,
+                   appends_is_for_lock (in, flags) ? O_WRONLY | O_APPEND : flags, made);
+    if (!error)
+        appends_note_open (in, *made);
+    return error;
+}
+
+bool content_note_opened (node *file, int flags)
+{
+    const bool is_mappable = (flags & O_ACCMODE) == O_RDWR;
+    file->n_open++;
+    file->n_mappable += is_mappable;
+    return is_mappable;
+}
+
+void content_close (file_model *in, node *file, bool is_mappable)
+{
+    PXI_ASSERT (file->n_open > 0);
+    PXI_ASSERT (file->n_mappable >= is_mappable);
+    file->n_mappable -= is_mappable;
+    if (--file->n_open)
+        return;
+    locks_release (in, file, LOCKS_ANY_OWNER);
+    refresh_close (in, file);
+    if (file->has_change && !file->closed_ns)
+        file->closed_ns = in->feeder->now_ns ();
+    in->live.has_closed |= file->is_selected;
+    if (!file->state.n_links)
+        in->feeder->release (in, file, NODE_IS_UNUSED);
+}
+
+bool content_may_be_dirty (const node *of)
+{
+    return of->n_mappable && of->state.n_links;
+}
+
+int content_read (file_model *in, node *file, char *to, size_t *size, uint64_t offset)
 {
     *size = pxi_min (*size, pxi_above (file->state.size, offset));
-    size_t n_kept = pxi_min (*size, pxi_above (file->kept, offset));
     if (file->cut)
-        tree_observe (file, n_kept ? SAW_CONTENT : 0);
-    int error = n_kept ? blocks_read (in, file, to, n_kept, offset) : 0;
-    if (error || n_kept == *size)
-        return error;
-    const char *buffered = buffer_find (&in->unwritten, file, offset + n_kept, *size - n_kept);
-    if (buffered) {
-        memcpy (to + n_kept, buffered, *size - n_kept);
-        return 0;
-    }
-    int fd = open_written (in, file);
-    file->has_scratch = true;
-    ssize_t n =
-        fd < 0 ? -1 : pxi_file_read_at (fd, to + n_kept, *size - n_kept, (off_t)(offset + n_kept));
-    if (n >= 0)
-        memset (to + n_kept + n, 0, *size - n_kept - (size_t)n);
-    return n < 0 ? staging_fail (in, file) : 0;
+        tree_observe (file, *size && offset < file->kept ? SAW_CONTENT : 0);
+    return in->feeder->read (in, file, to, *size, offset);
 }
 
-/* Fetch the part of the prefix from `offset` on into the scratch file. */
-static int copy_up (vroot *in, node *file, uint64_t offset)
+/* Fetch the part of the prefix from `offset` on. */
+static int copy_up (file_model *in, node *file, uint64_t offset)
 {
-    char *bytes = malloc (BLOCK_BYTES);
-    const int fd = open_written (in, file);
-    int error = bytes && fd >= 0 ? 0 : root_fail (in);
-    for (uint64_t at = offset, n; !error && at < file->kept; at += n) {
-        n = pxi_min (file->kept - at, BLOCK_BYTES - at % BLOCK_BYTES);
-        error = blocks_read (in, file, bytes, n, at);
-        if (!error && !pxi_file_write_at (fd, bytes, n, (off_t)at))
-            error = root_fail (in);
-    }
-    free (bytes);
+    PXI_ASSERT (offset < file->kept);
+    const int error = in->feeder->copy_up (in, file, offset);
     file->kept = offset;
     return error;
 }
 
-void content_keep_if_unnamed (vroot *in, node *file)
+void content_keep_if_unnamed (file_model *in, node *file)
 {
     char path[PATH_MAX];
     if (!file->n_open || !file->is_read || !file->kept || !S_ISREG (file->state.mode) ||
@@ -307,10 +210,10 @@ void content_add_extent (node *file, uint64_t begin, uint64_t end)
 
 /* The kernel writes whole pages of a mapping. Other processes may store into the same pages on the submitter, even
  * during the commit, so only the bytes that differ count as written. Such a store may not show in the file's state. */
-static int add_stores (vroot *in, node *file, const char *pages, size_t size, uint64_t offset)
+static int add_stores (file_model *in, node *file, const char *pages, size_t size, uint64_t offset)
 {
     char *old = malloc (size + 1);
-    int error = old ? content_read (in, file, old, &size, offset) : root_fail (in);
+    int error = old ? content_read (in, file, old, &size, offset) : model_fail (in);
     for (size_t at = 0; old && !error && at < size; at++) {
         size_t begin = at;
         while (at < size && old[at] != pages[at])
@@ -323,12 +226,10 @@ static int add_stores (vroot *in, node *file, const char *pages, size_t size, ui
     return error;
 }
 
-int content_write (vroot *in, node *file, const char *bytes, size_t size, uint64_t offset,
+int content_write (file_model *in, node *file, const char *bytes, size_t size, uint64_t offset,
                    write_kind kind)
 {
     int error = touch (in, file);
-    if (!error)
-        staging_begin (in, file, offset + size);
     if (error || in->is_aborted)
         return EIO;
     appends_note_write (in, file, bytes, size);
@@ -343,21 +244,20 @@ int content_write (vroot *in, node *file, const char *bytes, size_t size, uint64
     else
         content_add_extent (file, offset, offset + size);
     errno = ENOMEM;
-    if (!error && (file->extents.failed || !store (in, file, bytes, size, offset)))
-        error = staging_fail (in, file);
-    if (!file->staged.path)
-        streams_note_write (in, file, size);
+    if (!error)
+        error = file->extents.failed ? model_fail (in)
+                                     : in->feeder->write (in, file, bytes, size, offset);
     file->dirty = pxi_min (file->dirty, offset);
     file->state.size = pxi_max (file->state.size, offset + size);
     return error;
 }
 
 /* Blocks of zeros are left alone, so the holes that `cp` punches into a sparse copy stay holes. */
-int content_zero (vroot *in, node *file, uint64_t offset, uint64_t end)
+int content_zero (file_model *in, node *file, uint64_t offset, uint64_t end)
 {
     char *bytes = calloc (1, BLOCK_BYTES);
     if (!bytes)
-        return root_fail (in);
+        return model_fail (in);
     int error = 0;
     end = pxi_min (end, file->state.size);
     for (size_t n; !error && offset < end; offset += n) {
@@ -370,18 +270,13 @@ int content_zero (vroot *in, node *file, uint64_t offset, uint64_t end)
     return error;
 }
 
-int content_resize (vroot *in, node *file, uint64_t size)
+int content_resize (file_model *in, node *file, uint64_t size)
 {
-    int error = touch (in, file);
-    int fd = error || !file->has_scratch ? -1 : open_written (in, file);
-    if (fd >= 0 && size < file->state.size && ftruncate (fd, (off_t)size) != 0)
-        staging_fail (in, file);
-    if (!file->n_open)
-        staging_close (in, file);
+    if (touch (in, file))
+        return EIO;
+    in->feeder->truncate (in, file, size);
     if (size && file->cut)
         tree_observe (file, 0);
-    if (size < file->stream.end)
-        streams_drop (in, file);
     file->only_appends = false;
     file->was_rewritten |= !size;
     file->cut = pxi_min (file->cut, pxi_min (size, file->state.size));
@@ -390,8 +285,25 @@ int content_resize (vroot *in, node *file, uint64_t size)
     return in->is_aborted ? EIO : 0;
 }
 
+bool content_is_summed (const node *file)
+{
+    return (file->flags & FILE_IS_RACY) ||
+           (file->fact && file->fact->file == file && file->base.size <= SUMMED_BYTES_MAX);
+}
+
+void content_set_sum (file_model *in, node *file, uint64_t offset, uint64_t sum)
+{
+    size_t at = offset / BLOCK_BYTES * sizeof sum;
+    while (file->sums.size <= at && !file->sums.failed)
+        text_add (&file->sums, (const char *)&(uint64_t){0}, sizeof sum);
+    if (file->sums.failed)
+        model_fail (in);
+    else
+        memcpy (file->sums.bytes + at, &sum, sizeof sum);
+}
+
 /* A block that still begins on the submitter was only appended to or cut, and gets no checksum. */
-void content_renew_sums (vroot *in, node *file)
+void content_renew_sums (file_model *in, node *file)
 {
     if (!(file->flags & FILE_IS_RACY) || !file->is_read)
         return;
@@ -405,7 +317,7 @@ void content_renew_sums (vroot *in, node *file)
              at += BLOCK_BYTES) {
             size_t size = BLOCK_BYTES;
             bool is_known = block && at >= file->kept && !content_read (in, file, block, &size, at);
-            blocks_set_sum (in, file, at, is_known ? pxi_checksum (block, size) : 0);
+            content_set_sum (in, file, at, is_known ? pxi_checksum (block, size) : 0);
         }
     }
     free (block);

@@ -4,11 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/number.h"
 #include "base/print.h"
 #include "commands/host/paths.h"
-#include "commands/worker/root/state.h"
+#include "commands/worker/model/state.h"
 
 /* After so many round trips for names in one directory, its other names are requested, too. */
 enum { MISSES_SMALL = 1, MISSES_LARGE = 8 };
@@ -28,13 +27,13 @@ static bool keep_bytes (fact *in, const record *told)
 }
 
 /* A listing that the commit validates stays as the command saw it. */
-static bool is_frozen (const vroot *in, const fact *directory)
+static bool is_frozen (const file_model *in, const fact *directory)
 {
     return directory->is_listed &&
            ((directory->saw & SAW_STRICT) || (in->view.turn & (TURN_IS_ORDERED | TURN_IS_STRICT)));
 }
 
-static void set_listing (const vroot *in, fact *directory, const char *names, size_t size)
+static void set_listing (const file_model *in, fact *directory, const char *names, size_t size)
 {
     table_clear (&directory->listed);
     directory->listing.size = directory->ahead = 0;
@@ -42,7 +41,7 @@ static void set_listing (const vroot *in, fact *directory, const char *names, si
     refresh_stamp_listing (in, directory);
 }
 
-void catalog_promise (vroot *in, fact *directory)
+void catalog_promise (file_model *in, fact *directory)
 {
     directory->is_promised = true;
     set_listing (in, directory, "", 0);
@@ -50,12 +49,12 @@ void catalog_promise (vroot *in, fact *directory)
 }
 
 /* False: out of memory. */
-static bool learn (vroot *in, const record *told)
+static bool learn (file_model *in, const record *told)
 {
     if (told->kind == RECORD_TURN)
         in->view.turn = told->flags;
     if (told->kind == RECORD_ABORT)
-        vroot_abort (in, (abort_cause)told->flags, told->path);
+        model_abort (in, (abort_cause)told->flags, told->path);
     if (told->kind == RECORD_LOCK)
         locks_learn (in, told);
     if (told->kind == RECORD_DISK)
@@ -65,7 +64,7 @@ static bool learn (vroot *in, const record *told)
     fact *known = table_get (&in->facts, told->path, sizeof *known);
     if (!known)
         return false;
-    if (told->kind == RECORD_SERVED && mount_host_part (in, told->path) >= HOST_BELOW)
+    if (told->kind == RECORD_SERVED && in->feeder->host_part (in, told->path) >= HOST_BELOW)
         text_push (&in->served, told->path);
     if (told->kind == RECORD_LISTING && !is_frozen (in, known))
         set_listing (in, known, told->bytes, told->size);
@@ -93,8 +92,8 @@ static bool learn (vroot *in, const record *told)
         const size_t n_acls = in->acls.n;
         if (!permissions_read (&in->acls, told, &known->permissions))
             return false;
-        if (!n_acls && in->acls.n)
-            acls_note_first (in, told->path);
+        if (!n_acls && in->acls.n && in->feeder->caller_does (in, CALLER_IS_DENIED_ACL))
+            model_abort (in, ABORT_UNSUPPORTED, told->path);
     }
     bool has_bytes = told->kind == RECORD_FILE
                          ? S_ISLNK (told->state.mode)
@@ -105,7 +104,7 @@ static bool learn (vroot *in, const record *told)
 
 /* Records that have not changed are learned again, as if they had been sent. The requested name has a record of its
  * own. False: out of memory. */
-static bool learn_siblings (vroot *in, const record *told)
+static bool learn_siblings (file_model *in, const record *told)
 {
     char path[PATH_MAX];
     path_parent (told->path, path);
@@ -126,14 +125,14 @@ static bool learn_siblings (vroot *in, const record *told)
     return is_learned;
 }
 
-void catalog_learn_one (vroot *in, const record *told)
+void catalog_learn_one (file_model *in, const record *told)
 {
     errno = ENOMEM;
     if (!(told->kind == RECORD_SIBLINGS ? learn_siblings : learn) (in, told))
-        root_fail (in);
+        model_fail (in);
 }
 
-void catalog_learn (vroot *in, record_reader facts)
+void catalog_learn (file_model *in, record_reader facts)
 {
     in->view.n_replies++;
     for (record told; record_next (&facts, &told);)
@@ -141,7 +140,7 @@ void catalog_learn (vroot *in, record_reader facts)
 }
 
 /* After a referral, the request is repeated unless the packs have answered it. */
-static void fetch (vroot *in, const record *want)
+static void fetch (file_model *in, const record *want)
 {
     const fact *known;
     do {
@@ -149,32 +148,32 @@ static void fetch (vroot *in, const record *want)
         record_add (&request, want);
         refresh_ask (in, &request);
         known = table_find (&in->facts, want->path);
-    } while (packs_follow (in) &&
+    } while (in->feeder->follow_packs (in) &&
              !(known &&
                (want->kind == RECORD_WANT_FILE ? known->is_known : known->listing.bytes != NULL)));
 }
 
-void catalog_fetch (vroot *in, record_kind kind, uint32_t flags, const char *path)
+void catalog_fetch (file_model *in, record_kind kind, uint32_t flags, const char *path)
 {
     fetch (in, &(record){.kind = kind, .flags = flags, .path = path});
 }
 
-static bool has_old_listing (const vroot *in, const fact *directory)
+static bool has_old_listing (const file_model *in, const fact *directory)
 {
     return directory->listing.bytes && !is_frozen (in, directory) &&
            refresh_is_old (in, directory, &directory->view.listed);
 }
 
 /* A directory that is gone keeps its last listing, and the commit finds the conflict. */
-static void fetch_listing (vroot *in, fact *directory)
+static void fetch_listing (file_model *in, fact *directory)
 {
-    directory->view.listed.checked_ns = pxi_clock_ns ();
+    directory->view.listed.checked_ns = in->feeder->now_ns ();
     catalog_fetch (in, RECORD_WANT_LISTING, 0, table_key (directory));
 }
 
 /* Forget what was prefetched too long ago. If the command is still working through that directory, all its names are
  * renewed with the next one. Otherwise they are requested as at first. */
-static void expire (vroot *in, fact *above, fact *found)
+static void expire (file_model *in, fact *above, fact *found)
 {
     const bool is_prefetched = found->is_known && !found->is_used;
     if (is_prefetched &&
@@ -193,7 +192,7 @@ static void expire (vroot *in, fact *above, fact *found)
 
 /* Fetch a name, and now and then all names of its directory. The submitter's work for those stays in proportion to what
  * the command has done there: the limit grows with the misses, unless the command has listed the directory anyway. */
-static void fetch_name (vroot *in, fact *above, const char *path)
+static void fetch_name (file_model *in, fact *above, const char *path)
 {
     const uint32_t n = above->n_misses++;
     record want = {
@@ -206,7 +205,7 @@ static void fetch_name (vroot *in, fact *above, const char *path)
     }
     fetch (in, &want);
     if (want.flags & WANT_RENEWAL)
-        above->view.siblings.checked_ns = pxi_clock_ns ();
+        above->view.siblings.checked_ns = in->feeder->now_ns ();
 }
 
 /* Return true if the listing of a directory is known, and lacks this name. */
@@ -220,7 +219,7 @@ static bool is_unlisted (fact *directory, const char *leaf)
 }
 
 /* Shorten a path to the next directory above it that the command has used, and return its fact. NULL: there is none. */
-static const fact *next_above (vroot *in, char *path)
+static const fact *next_above (file_model *in, char *path)
 {
     for (char *slash; (slash = strrchr (path, '/')) && slash != path;) {
         *slash = '\0';
@@ -233,7 +232,7 @@ static const fact *next_above (vroot *in, char *path)
 
 /* The submitter also hides the names in a directory that has lost its search permission, or has become a symbolic link,
  * since the command used it. That is a conflict: a retry sees the change, and gets what a local command would get. */
-void catalog_abort_hidden (vroot *in, const char *path)
+void catalog_abort_hidden (file_model *in, const char *path)
 {
     char directory[PATH_MAX];
     text requests = {0};
@@ -246,18 +245,18 @@ void catalog_abort_hidden (vroot *in, const char *path)
     const fact *above = next_above (in, directory);
     while (above && !above->is_unsearchable)
         above = next_above (in, directory);
-    vroot_abort (in, above ? ABORT_CHANGED : ABORT_NOT_EXPORTED, above ? directory : path);
+    model_abort (in, above ? ABORT_CHANGED : ABORT_NOT_EXPORTED, above ? directory : path);
 }
 
 /* Without a submitter to ask, a name is taken for missing. The validation shows whether it was. */
-fact *catalog_find (vroot *in, const char *directory, const char *leaf, const node *assumed)
+fact *catalog_find (file_model *in, const char *directory, const char *leaf, const node *assumed)
 {
     char path[PATH_MAX + NAME_MAX + 2];
     pxi_format (path, sizeof path, "%s/%s", directory[1] ? directory : "", leaf);
     fact *above = table_get (&in->facts, directory, sizeof *above);
     fact *found = above ? table_get (&in->facts, path, sizeof *found) : NULL;
     if (!found) {
-        root_fail (in);
+        model_fail (in);
         return NULL;
     }
     expire (in, above, found);
@@ -267,14 +266,14 @@ fact *catalog_find (vroot *in, const char *directory, const char *leaf, const no
                          found->view.known.since || has_old_listing (in, above));
     bool is_missing = !found->is_known && !must_ask && is_unlisted (above, leaf);
     if (strlen (path) >= PATH_MAX) {
-        vroot_abort (in, ABORT_UNSUPPORTED, directory);
+        model_abort (in, ABORT_UNSUPPORTED, directory);
     } else if (!found->is_known && assumed && !is_missing) {
         found->state = assumed->state;
         found->flags = assumed->flags & ~(uint32_t)FILE_IS_RESERVED;
         found->view.known = (period){0};
         found->permissions = assumed->permissions;
     } else if (!found->is_known && !in->plan.ask && above->listing.bytes && !is_missing) {
-        vroot_abort (in, ABORT_NOT_IN_SNAPSHOT, path);
+        model_abort (in, ABORT_NOT_IN_SNAPSHOT, path);
     } else if (!found->is_known && (is_missing || !in->plan.ask)) {
         /* the commit checks the policy for such a name */
         found->flags = FILE_WRITES | (above->flags & FILE_IS_UNVALIDATED) |
@@ -285,20 +284,18 @@ fact *catalog_find (vroot *in, const char *directory, const char *leaf, const no
         if (!found->is_known)
             catalog_abort_hidden (in, path);
     }
-    if (!found->is_used && !found->state.mode && !(found->flags & FILE_IS_HIDDEN))
-        overlay_note_hidden (in, path, NULL);
-    if (!found->is_used && !found->state.mode && (found->flags & FILE_IS_CACHE))
-        bytecode_supply (in, found);
+    if (!found->is_used && !found->state.mode)
+        in->feeder->note_absence (in, found, false);
     above->n_uses += !found->is_used;
     found->is_known = found->is_used = true;
     return in->is_aborted ? NULL : found;
 }
 
-fact *catalog_list (vroot *in, const node *directory)
+fact *catalog_list (file_model *in, const node *directory)
 {
     fact *found = table_get (&in->facts, directory->origin, sizeof *found);
     if (!found) {
-        root_fail (in);
+        model_fail (in);
         return NULL;
     }
     if (in->plan.ask && (!found->listing.bytes || has_old_listing (in, found)))
@@ -307,9 +304,9 @@ fact *catalog_list (vroot *in, const node *directory)
     /* An exported directory has no listing if it was removed after the lookup. */
     abort_cause cause = directory->flags & FILE_READS ? ABORT_CHANGED : ABORT_NOT_EXPORTED;
     if (!found->listing.bytes)
-        vroot_abort (in, in->plan.ask ? cause : ABORT_NOT_IN_SNAPSHOT, directory->origin);
+        model_abort (in, in->plan.ask ? cause : ABORT_NOT_IN_SNAPSHOT, directory->origin);
     else if (!found->is_listed)
-        overlay_note_hidden (in, directory->origin, &found->listing);
+        in->feeder->note_absence (in, found, true);
     found->is_listed = true;
     return in->is_aborted ? NULL : found;
 }
@@ -328,7 +325,7 @@ static bool is_worth_fetching (const fact *of)
 }
 
 /* The order of the command's reads does not matter: each round trip leaves fewer files to fetch. */
-size_t catalog_read_ahead (vroot *in, const node *file, const fact *chosen[AHEAD_FILES_MAX])
+size_t catalog_read_ahead (file_model *in, const node *file, const fact *chosen[AHEAD_FILES_MAX])
 {
     char path[PATH_MAX + NAME_MAX + 2];
     const char *directory = file->parent ? file->parent->origin : NULL;
@@ -364,11 +361,10 @@ void catalog_forget (fact *of)
     of->is_known = of->is_used = of->is_listed = of->is_promised = false;
 }
 
-void catalog_clear (vroot *in)
+void catalog_clear (file_model *in)
 {
     TABLE_EACH (fact, at, &in->facts)
         catalog_forget (at);
     table_clear (&in->facts);
-    table_clear (&in->staging);
     in->view = (view){.turn = in->view.turn};
 }
