@@ -20,6 +20,8 @@ default_exports = custom_target('default-exports', input: 'files/default-exports
 # Without peers, so that unit tests can use it.
 commands = static_library('pxcommands', 'protocol/channel.c', 'policy/reasons.c', 'policy/waste.c',
   'input/blocks.c', 'input/columns.c', 'input/dialect.c', 'input/references.c', 'input/sources.c', 'input/words.c',
+  'input/arguments.c', 'input/batches.c', 'input/header.c', 'input/inputs.c', 'input/product.c', 'input/reader.c',
+  'input/rows.c', 'input/sequence.c',
   'files/commit.c', 'files/cursor.c', 'files/explain.c', 'files/exports.c',
   'files/facts.c', 'files/grants.c', 'files/mentions.c', 'files/origin.c',
   'files/prefixes.c', 'files/recall.c', 'files/serve.c', 'files/stamps.c', 'files/publications.c', 'files/streams.c', 'files/marks.c', 'files/staging.c',

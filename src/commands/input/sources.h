@@ -20,7 +20,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include <peerexec/peer.h>
+#include "commands/input/inputs.h"
 
 enum {
     SOURCES_INPUT_MAX = 131071, /* bytes: Linux starts no program with a longer argument */
@@ -64,14 +64,6 @@ typedef struct sources_plan {
     size_t fill_context, fill_places;
 } sources_plan;
 
-/* The inputs of one command: those of the first combination, then those of the next one. */
-typedef struct inputs {
-    char **items;
-    size_t n;
-    char *block; /* for its standard input, or a packet, of block_size bytes; NULL = none */
-    size_t block_size;
-} inputs;
-
 typedef enum sources_answer { SOURCES_MORE, SOURCES_END, SOURCES_FAILED } sources_answer;
 
 /* Return how many words belong to the command: those in front of the first source. */
@@ -93,12 +85,6 @@ uint64_t sources_total (const sources *all);
 void sources_spread (sources *all, uint32_t n_slots);
 /* Read the inputs of the next command; wait for them if they come from a pipe. The caller frees them. */
 sources_answer sources_next (sources *all, inputs *next, char why[PX_WHY_SIZE]);
-/* Return about how many bytes of memory these inputs take. */
-size_t inputs_size (const inputs *of);
-/* Return how many bytes of inputs may be held in memory, since a list may be endless: 1 GiB, or a quarter of the memory
- * that this process may use. */
-size_t inputs_size_max (void);
-void inputs_free (inputs *of);
 void sources_free (sources **all);
 
 #endif
