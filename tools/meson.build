@@ -53,7 +53,7 @@ px_command = shared_module('px_command', px_command_src, commands_migration_src,
 subdir('common/http')
 
 # ---- peerd ----
-tools_common = static_library('pxtools', '../src/cli/cluster.c', '../src/cli/help.c', '../src/cli/hints.c', '../src/cli/options.c', '../src/cli/executor.c', 'common/files.c', '../src/cli/hosts.c', '../src/cli/local.c', '../src/cli/output.c', '../src/cli/reference.c', '../src/cli/say.c',
+tools_common = static_library('pxtools', '../src/cli/cluster.c', '../src/cli/help.c', '../src/cli/hints.c', '../src/cli/options.c', '../src/cli/executor.c', '../src/cli/forward.c', 'common/files.c', '../src/cli/hosts.c', '../src/cli/local.c', '../src/cli/output.c', '../src/cli/reference.c', '../src/cli/say.c',
   api_joining_src,
   include_directories: [src_inc, inc, include_directories('.')], dependencies: jansson_dep)
 tools_common_dep = declare_dependency(link_with: [tools_common, net_lib, base_lib], dependencies: jansson_dep,

@@ -324,9 +324,10 @@ static bool start_copy (const main_settings *from, const px_peer *peer, pxi_chil
                                      slots};
     memcpy (from->copy, words, sizeof words);
     /* Where the copies are meant to do the work, a kernel without a C version needs their devices. */
-    if (from->texts[DEVICES] && (from->is_tried || peer->stays_free)) {
+    const char *devices = from->is_tried || peer->stays_free ? from->texts[DEVICES] : NULL;
+    if (devices) {
         from->copy[from->n_copy] = "--px-devices";
-        from->copy[from->n_copy + 1] = from->texts[DEVICES];
+        from->copy[from->n_copy + 1] = devices;
     }
     const pxi_child_plan plan = {.program = "/proc/self/exe", .arguments = from->copy};
     char daemon[PATH_MAX];
@@ -335,8 +336,22 @@ static bool start_copy (const main_settings *from, const px_peer *peer, pxi_chil
     if (prefers_daemon)
         find_program ("peerd", daemon);
     const bool is_daemon = prefers_daemon && pxi_plugin_needs (daemon);
-    const int result = is_daemon ? pxi_plugin_start_peer (daemon, from->copy, copy)
-                                 : pxi_child_start (copy, &plan);
+    const char *daemon_words[DAEMON_WORDS] = {daemon,
+                                              "--cluster",
+                                              "none",
+                                              "--commands",
+                                              "no",
+                                              "--log-level",
+                                              "error",
+                                              "--join",
+                                              px_peer_address (peer),
+                                              "--slots",
+                                              slots,
+                                              "--devices",
+                                              devices ? devices : "none"};
+    memcpy (from->daemon, daemon_words, sizeof daemon_words);
+    const int result =
+        is_daemon ? pxi_plugin_start_peer (from->daemon, copy) : pxi_child_start (copy, &plan);
     if (result)
         fprintf (stderr, "%s: cannot start %s for --px-local: %s\n", program,
                  is_daemon ? daemon : "a local peer", strerror (result));
@@ -389,7 +404,7 @@ bool pxi_session_init (pxi_session *session, int argc, char **argv, const px_mod
     }
     if (settings->numbers[NEST_LOOPS])
         pxi_nest_enable ();
-    if (!settings->n_hosts)
+    if (!settings->has_hosts)
         pxi_main_settings_find_key (settings);
     if (settings->numbers[SERVE]) {
         *code = serve (settings, module);
@@ -408,9 +423,9 @@ static void wait_for_wanted (const main_settings *from, px_peer *peer, uint32_t 
 {
     bool are_starting;
     do
-        are_starting =
-            from->n_hosts && pxi_rendezvous_is_fresh (from->texts[CLUSTER], PXI_RENDEZVOUS_STARTING,
-                                                      "", PXI_RENDEZVOUS_FRESH_S);
+        are_starting = from->has_hosts &&
+                       pxi_rendezvous_is_fresh (from->texts[CLUSTER], PXI_RENDEZVOUS_STARTING, "",
+                                                PXI_RENDEZVOUS_FRESH_S);
     while (px_peer_wait (peer, n_wanted, px_deadline_ns (WANTED_NS)) != PX_OK && are_starting);
 }
 
@@ -419,11 +434,7 @@ static bool start_hosts (main_settings *from, pxi_up *hosts)
     char program[PATH_MAX];
     find_program ("peer-up", program);
     from->texts[CLUSTER] = hosts->cluster;
-    if (from->texts[TRANSPORT]) {
-        from->hosts[from->n_hosts++] = "--transport";
-        from->hosts[from->n_hosts++] = from->texts[TRANSPORT];
-    }
-    return pxi_up_start (hosts, program, from->hosts);
+    return pxi_up_start (hosts, program, from->up);
 }
 
 static bool await_local_peers (const pxi_running *running, uint32_t n, const char *program)
@@ -484,7 +495,7 @@ int pxi_session_open (pxi_session *session)
         forget_parent (session);
     *running = (pxi_running){.process = getpid ()};
     const pxi_affinity affinity = pxi_affinity_widen (); /* processes inherit it */
-    const bool has_hosts = !from->n_hosts || start_hosts (from, &running->hosts);
+    const bool has_hosts = !from->has_hosts || start_hosts (from, &running->hosts);
     px_peer *peer = running->peer = has_hosts ? open_peer (from, session->module) : NULL;
     const bool is_ready = peer && start_local_peers (session);
     pxi_affinity_restore (&affinity);

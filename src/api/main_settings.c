@@ -1,4 +1,5 @@
-/* One table says what px_main () and px_start () accept, what its copies get, and what --px-help lists. */
+/* One table says what px_main () and px_start () accept, what they forward to other processes, and what --px-help
+ * lists. */
 #include "api/main_settings.h"
 
 #include <ctype.h>
@@ -22,6 +23,8 @@ static const struct {
     const char *name, *value;
     const char *help; /* NULL = for copies only */
     bool is_for_copies;
+    const char *for_daemon,
+        *for_up; /* the name for a local peerd, and for peer-up; NULL = not forwarded */
     const char *unit;
     unsigned long min, max;
 } options[N_OPTIONS] = {
@@ -45,10 +48,13 @@ static const struct {
               .is_for_copies = true},
     [ALSO] = {OPTION ("--px-also", "FILE", "also ship FILE, a build for another CPU architecture"),
               .is_for_copies = true},
-    [SSH] = {OPTION ("--px-ssh", "HOSTS", "ssh logins to use, like lab1,lab2; ':' = this host")},
-    [SSH_FILE] = {OPTION ("--px-sshloginfile", "FILE", "read ssh logins from FILE, one per line")},
+    [SSH] = {OPTION ("--px-ssh", "HOSTS", "ssh logins to use, like lab1,lab2; ':' = this host"),
+             .for_up = "--ssh"},
+    [SSH_FILE] = {OPTION ("--px-sshloginfile", "FILE", "read ssh logins from FILE, one per line"),
+                  .for_up = "--sshloginfile"},
     [LAUNCHER] = {OPTION ("--px-launcher", "COMMAND",
-                          "use COMMAND in place of ssh; {} is the host")},
+                          "use COMMAND in place of ssh; {} is the host"),
+                  .for_up = "--launcher"},
     [NOT_HERE] = {OPTION ("--px-not-here", "",
                           "use only other peers, unless a loop needs this one")},
     [NO_SNAPSHOT] = {OPTION ("--px-no-snapshot", "",
@@ -65,32 +71,35 @@ static const struct {
                          "use the cluster of this name; 'none' = run alone")},
     [JOIN] = {OPTION ("--px-join", "ADDRESS", "join the cluster of the peer at ADDRESS")},
     [KEY] = {OPTION ("--px-key", "FILE", "key file of the cluster that --px-join joins"),
-             .is_for_copies = true},
+             .is_for_copies = true, .for_daemon = "--key"},
     [LISTEN] = {OPTION ("--px-listen", "ADDRESS", "address to listen on")},
     [TRANSPORT] = {OPTION ("--px-transport", "NAME",
                            "network transport: streams (the default) or zeromq"),
-                   .is_for_copies = true},
+                   .is_for_copies = true, .for_daemon = "--transport", .for_up = "--transport"},
     [NAME] = {OPTION ("--px-name", "NAME", "the name of this peer")},
     [SERVE] = {OPTION ("--px-serve", "", "act as a worker for other peers, until SIGTERM")},
     [DEVICES] = {OPTION ("--px-devices", "LIST",
                          "OpenCL devices to use, such as 'all'; default: none")},
     [STACK_KIB] = {OPTION (STACK_OPTION, "KIB", "stack size of a task; default: 8192"),
-                   .is_for_copies = true, NUMBER ("KiB", 16, 1 << 20)},
+                   .is_for_copies = true, NUMBER ("KiB", 16, 1 << 20), .for_daemon = "--stack-kib"},
     [INPUT_MIB] = {OPTION ("--px-input-mib", "MIB", "largest input of a task; default: 64"),
-                   .is_for_copies = true, NUMBER ("MiB", 1, 1024)},
+                   .is_for_copies = true, NUMBER ("MiB", 1, 1024), .for_daemon = "--input-mib"},
     [RESULT_MIB] = {OPTION ("--px-result-mib", "MIB", "largest result of a task; default: 64"),
-                    .is_for_copies = true, NUMBER ("MiB", 1, 1024)},
+                    .is_for_copies = true, NUMBER ("MiB", 1, 1024), .for_daemon = "--result-mib"},
     [RESULTS_MIB] = {OPTION ("--px-results-mib", "MIB",
                              "cache size for memoized results; default: 64"),
-                     .is_for_copies = true, NUMBER ("MiB", 0, RESULTS_MIB_MAX)},
+                     .is_for_copies = true, NUMBER ("MiB", 0, RESULTS_MIB_MAX),
+                     .for_daemon = "--results-mib"},
     [DATA_MIB] = {OPTION ("--px-data-mib", "MIB",
                           "memory for results kept on workers; default: 1024"),
-                  .is_for_copies = true, NUMBER ("MiB", 1, RESULTS_MIB_MAX)},
+                  .is_for_copies = true, NUMBER ("MiB", 1, RESULTS_MIB_MAX),
+                  .for_daemon = "--data-mib"},
     [KEEP_RESULTS] = {OPTION ("--px-keep-results", "DIR", "store memoized results for later runs"),
-                      .is_for_copies = true},
+                      .is_for_copies = true, .for_daemon = "--keep-results"},
     [KEEP_MIB] = {OPTION ("--px-keep-results-mib", "MIB",
                           "maximum size of the directory of --px-keep-results; default: 1024"),
-                  .is_for_copies = true, NUMBER ("MiB", 0, RESULTS_MIB_MAX)},
+                  .is_for_copies = true, NUMBER ("MiB", 0, RESULTS_MIB_MAX),
+                  .for_daemon = "--keep-results-mib"},
     [COMPUTE_AGAIN] = {OPTION ("--px-compute-again", "",
                                "recompute memoized results instead of reusing them")},
     [WITH_PARENT] = {OPTION ("--px-with-parent", "",
@@ -190,6 +199,14 @@ static bool take_number (main_settings *to, int option, const char *text)
     return complain (why, options[option].name);
 }
 
+static void forward (const char **words, int *n, const char *name, const char *value)
+{
+    if (!name)
+        return;
+    words[(*n)++] = name;
+    words[(*n)++] = value;
+}
+
 /* Take an option with a value. False: complained. */
 static bool take_option (main_settings *to, int option, const char *value)
 {
@@ -197,10 +214,9 @@ static bool take_option (main_settings *to, int option, const char *value)
     const char *name = options[option].name;
     if (!value)
         return complain ("a value must follow", name);
-    if (options[option].is_for_copies) {
-        to->copy[to->n_copy++] = name;
-        to->copy[to->n_copy++] = value;
-    }
+    forward (to->copy, &to->n_copy, options[option].is_for_copies ? name : NULL, value);
+    forward (to->daemon, &to->n_daemon, options[option].for_daemon, value);
+    forward (to->up, &to->n_up, options[option].for_up, value);
     if (option >= N_TEXTS)
         return take_number (to, option, value);
     to->texts[option] = value;
@@ -218,12 +234,9 @@ static bool take_option (main_settings *to, int option, const char *value)
         snprintf (why, sizeof why, "given more than %d times", PXI_LISTED_MAX);
         return complain (why, name);
     }
-    if (option == SSH || option == SSH_FILE || option == LAUNCHER) {
-        to->hosts[to->n_hosts++] = option == SSH        ? "--ssh"
-                                   : option == SSH_FILE ? "--sshloginfile"
-                                                        : "--launcher";
-        to->hosts[to->n_hosts++] = value;
-    } else if (option == JOIN)
+    if (option == SSH || option == SSH_FILE || option == LAUNCHER)
+        to->has_hosts = true;
+    else if (option == JOIN)
         to->join[to->n_joins++] = value;
     else if (option == WITH)
         to->with[to->n_with++] = value;
@@ -339,8 +352,8 @@ static bool check_combination (const main_settings *to)
         return complain (
             "cannot be combined with --px-serve, --px-join, --px-local or --px-keep-results",
             "--px-try");
-    if (to->n_hosts && (given[SERVE] || given[TRY] || given[LOCAL] || to->n_joins ||
-                        to->texts[KEY] || to->texts[CLUSTER]))
+    if (to->has_hosts && (given[SERVE] || given[TRY] || given[LOCAL] || to->n_joins ||
+                          to->texts[KEY] || to->texts[CLUSTER]))
         return complain ("cannot be combined with --px-serve, --px-try, --px-local, --px-join, "
                          "--px-key or --px-cluster",
                          "--px-ssh");
@@ -358,10 +371,13 @@ int pxi_main_settings_init (main_settings *to, int argc, char **argv)
                           .with = calloc (n_max, sizeof *to->with),
                           .also = calloc (n_max, sizeof *to->also),
                           .copy = calloc (n_max + COPY_WORDS + 3, sizeof *to->copy),
-                          .hosts = calloc (n_max, sizeof *to->hosts),
+                          .daemon = calloc (n_max + DAEMON_WORDS + 2, sizeof *to->daemon),
+                          .up = calloc (n_max, sizeof *to->up),
+                          .n_daemon = DAEMON_WORDS,
                           .n_copy = COPY_WORDS,
                           .lock = PTHREAD_MUTEX_INITIALIZER};
-    if (!words || !to->variable || !to->rest || !to->with || !to->also || !to->copy || !to->hosts) {
+    if (!words || !to->variable || !to->rest || !to->with || !to->also || !to->copy ||
+        !to->daemon || !to->up) {
         free (words);
         return EXIT_OPEN;
     }
@@ -377,7 +393,8 @@ int pxi_main_settings_init (main_settings *to, int argc, char **argv)
 
 void pxi_main_settings_fini (main_settings *settings)
 {
-    free (settings->hosts);
+    free (settings->up);
+    free (settings->daemon);
     free (settings->copy);
     free (settings->also);
     free (settings->with);

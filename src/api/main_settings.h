@@ -63,7 +63,8 @@ enum {
     N_OPTIONS
 };
 
-enum { COPY_WORDS = 7 }; /* of each copy, before the options that are for copies */
+/* The words before the forwarded options, in the command lines of a local copy and of a local peerd. */
+enum { COPY_WORDS = 7, DAEMON_WORDS = 13 };
 
 typedef struct main_settings {
     bool is_tried;    /* this is the run of --px-try with other peers, or one of these */
@@ -79,9 +80,10 @@ typedef struct main_settings {
     int32_t priority;
     const char *join[PXI_LISTED_MAX + 1];
     int n_joins;
-    const char **with, **also, **copy,
-        **hosts; /* each ends with NULL; the last are options of peer-up */
-    int n_with, n_also, n_copy, n_hosts;
+    /* Each list ends with NULL. The last three are command lines: of local copies, of a local peerd and of peer-up. */
+    const char **with, **also, **copy, **daemon, **up;
+    int n_with, n_also, n_copy, n_daemon, n_up;
+    bool has_hosts; /* peer-up is to start hosts */
     pxi_console console;
     char **rest; /* the program's own arguments, its name first */
     int n_rest;

@@ -76,29 +76,14 @@ bool pxi_plugin_needs (const char *daemon)
 }
 
 /* The thread that starts peerd may end first. So the kernel kills it when a pipe closes, which is at our exit. */
-int pxi_plugin_start_peer (const char *daemon, const char *const *arguments, pxi_child *child)
+int pxi_plugin_start_peer (const char *const *words, pxi_child *child)
 {
-    static const char *const shared[] = {"--join",      "--slots",        "--key",
-                                         "--transport", "--devices",      "--stack-kib",
-                                         "--input-mib", "--result-mib",   "--results-mib",
-                                         "--data-mib",  "--keep-results", "--keep-results-mib"};
-    enum { N_SHARED = sizeof shared / sizeof *shared, N_FIXED = 9 };
-    const char *words[N_FIXED + 2 * N_SHARED + 1] = {daemon,       "--cluster",   "none",
-                                                     "--commands", "no",          "--devices",
-                                                     "none",       "--log-level", "error"};
     int ends[2];
-    for (size_t i = 0, n = N_FIXED; i < N_SHARED; i++, n += words[n] ? 2 : 0) {
-        for (const char *const *at = arguments + 1; *at; at++) {
-            if (!strncmp (*at, "--px-", 5) && !strcmp (*at + 5, shared[i] + 2) &&
-                (!words[n] || strcmp (*at, "--px-slots") != 0)) /* the first one is never 0 */
-                memcpy (words + n, (const char *[]){shared[i], at[1]}, 2 * sizeof *words);
-        }
-    }
     if (pipe2 (ends, O_CLOEXEC) != 0)
         return errno;
     ends[0] = pxi_child_fd (ends[0]);
     pxi_standard_avoid (ends[1]);
-    const pxi_child_plan plan = {.program = daemon, .arguments = words, .input = &ends[0]};
+    const pxi_child_plan plan = {.program = words[0], .arguments = words, .input = &ends[0]};
     const int result = pxi_child_start (child, &plan);
     if (!result && !fcntl (ends[0], F_SETOWN, child->pid) && !fcntl (ends[0], F_SETSIG, SIGKILL))
         fcntl (ends[0], F_SETFL, O_ASYNC);

@@ -20,7 +20,7 @@ bool pxi_plugin_is_caller (char *const *argv, const px_module_def *module);
 bool pxi_plugin_is_loading (atomic_int *n_finished);
 /* Return whether its local peers are this peerd. Without one, an application that links the library is still tried. */
 bool pxi_plugin_needs (const char *daemon);
-/* Start peerd with the arguments that a copy of a program would get. Return 0 or an errno. */
-int pxi_plugin_start_peer (const char *daemon, const char *const *arguments, pxi_child *child);
+/* Start peerd with this command line. Return 0 or an errno. */
+int pxi_plugin_start_peer (const char *const *words, pxi_child *child);
 
 #endif

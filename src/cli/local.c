@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +12,7 @@
 
 #include "base/wait.h"
 #include "cli/executor.h"
+#include "cli/forward.h"
 #include "cli/hosts.h"
 #include "cli/output.h"
 
@@ -20,37 +20,47 @@
 #define END_NS UINT64_C (5000000000) /* for leaving politely; then SIGKILL */
 #define SETTLED_NS UINT64_C (200000000)
 
-enum { NUMBERS_MAX = 6 };
-
-struct arguments {
-    const char *items[37 + 2 * LOCAL_MODULES_MAX];
-    uint32_t n;
-    char numbers[NUMBERS_MAX][24]; /* items point into it */
-    uint32_t n_numbers;
+/* The options that each peerd gets from the plan. */
+struct forwarded {
+    struct local_plan plan;
+    uint64_t slots, results_mib;
 };
 
-/* Add an option, unless it has no value. */
-static void add (struct arguments *to, const char *option, const char *value)
-{
-    if (!value)
-        return;
-    to->items[to->n++] = option;
-    to->items[to->n++] = value;
-}
+#define AT(member) offsetof (struct forwarded, member)
+static const option_entry FORWARDED[] = {
+    {NUMBER ("slots", AT (slots), "N", 1, 1024, "")},
+    {FLAG ("in-process", AT (plan.in_process), "")},
+    {FLAG ("tcp-only", AT (plan.tcp_only), "")},
+    KEY_ENTRY (AT (plan.key)),
+    TRANSPORT_ENTRY (AT (plan.transport)),
+    SIZE_ENTRIES (AT (plan.input_mib), AT (plan.result_mib)),
+    STACK_ENTRY (AT (plan.stack_kib)),
+    RESULTS_ENTRIES (AT (results_mib), AT (plan.keep_results), AT (plan.keep_results_mib)),
+    DATA_ENTRY (AT (plan.data_mib))};
 
-static void add_number (struct arguments *to, const char *option, uint64_t number)
+static void add_options (command_line *to, const struct local_cluster *cluster,
+                         const struct local_plan *plan, uint32_t at)
 {
-    char *text = to->numbers[to->n_numbers++];
-    snprintf (text, sizeof to->numbers[0], "%" PRIu64, number);
-    add (to, option, number ? text : NULL);
+    const struct forwarded forwarded = {*plan, plan->slots ? plan->slots : 1,
+                                        plan->results_mib ? *plan->results_mib : RESULTS_MIB};
+    command_line_add_option (to, "name", cluster->peers[at].name);
+    command_line_add_option (to, "ready-file", cluster->peers[at].ready);
+    command_line_add_option (to, "log-level", plan->warns ? "warning" : "error");
+    command_line_add_option (to, "cluster", "none");
+    command_line_add_option (to, "devices", plan->devices ? plan->devices : "none");
+    command_line_add_option (to, "listen", plan->second_host ? "tcp://" HOSTS_THERE ":*" : NULL);
+    command_line_add_option (to, "join", at ? cluster->peers[0].address : NULL);
+    for (const char *const *module = plan->modules; *module; module++)
+        command_line_add_option (to, "module", *module);
+    command_line_forward (to, FORWARDED, sizeof FORWARDED / sizeof *FORWARDED, &forwarded);
 }
 
 static bool spawn (struct local_cluster *cluster, const struct local_plan *plan, uint32_t at)
 {
     const char *directory = cluster->directory;
     struct local_peer *peer = &cluster->peers[at];
-    struct arguments arguments = {0};
-    char program[PATH_MAX], results_mib[24];
+    command_line line = {0};
+    char program[PATH_MAX];
     if (!sibling_find ("peerd", program)) {
         output_tell ("%s: this part of peerexec is missing: install peerexec again\n", program);
         return false;
@@ -61,34 +71,10 @@ static bool spawn (struct local_cluster *cluster, const struct local_plan *plan,
     if (length >= PATH_MAX)
         return false;
     memcpy (peer->ready, ready, (size_t)length + 1);
-    arguments.items[arguments.n++] = program;
-    add (&arguments, "--name", peer->name);
-    add_number (&arguments, "--slots", plan->slots ? plan->slots : 1);
-    add (&arguments, "--ready-file", peer->ready);
-    add (&arguments, "--log-level", plan->warns ? "warning" : "error");
-    add (&arguments, "--cluster", "none");
-    add (&arguments, "--devices", plan->devices ? plan->devices : "none");
-    for (uint32_t i = 0; plan->modules[i]; i++)
-        add (&arguments, "--module", plan->modules[i]);
-    add_number (&arguments, "--input-mib", plan->input_mib);
-    add_number (&arguments, "--result-mib", plan->result_mib);
-    add_number (&arguments, "--stack-kib", plan->stack_kib);
-    add_number (&arguments, "--keep-results-mib", plan->keep_results_mib);
-    add_number (&arguments, "--data-mib", plan->data_mib);
-    if (plan->results_mib)
-        snprintf (results_mib, sizeof results_mib, "%" PRIu64, *plan->results_mib); /* 0 = none */
-    add (&arguments, "--results-mib", plan->results_mib ? results_mib : NULL);
-    add (&arguments, "--keep-results", plan->keep_results);
-    add (&arguments, "--key", plan->key);
-    add (&arguments, "--transport", plan->transport);
-    add (&arguments, "--listen", plan->second_host ? "tcp://" HOSTS_THERE ":*" : NULL);
-    add (&arguments, "--join", at ? cluster->peers[0].address : NULL);
-    if (plan->in_process)
-        arguments.items[arguments.n++] = "--in-process";
-    if (plan->tcp_only)
-        arguments.items[arguments.n++] = "--tcp-only";
+    command_line_add (&line, program);
+    add_options (&line, cluster, plan, at);
     pid_t parent = getpid ();
-    peer->pid = fork ();
+    peer->pid = line.failed ? -1 : fork ();
     if (peer->pid == 0) {
         sigset_t none;
         sigemptyset (&none);
@@ -99,9 +85,10 @@ static bool spawn (struct local_cluster *cluster, const struct local_plan *plan,
         if (getppid () != parent || (plan->second_host && !hosts_enter_second ()) ||
             dup2 (null, STDIN_FILENO) < 0 || dup2 (null, STDOUT_FILENO) < 0)
             _exit (127);
-        execv (program, (char *const *)arguments.items);
+        execv (program, (char *const *)line.words);
         _exit (127);
     }
+    command_line_fini (&line);
     if (peer->pid > 0)
         return true;
     peer->pid = 0;

@@ -9,7 +9,7 @@
 
 #include <peerexec/peer.h>
 
-enum { LOCAL_MAX = 64, LOCAL_MODULES_MAX = 4, LOCAL_ADDRESS_SIZE = 80 };
+enum { LOCAL_MAX = 64, LOCAL_ADDRESS_SIZE = 80 };
 
 struct local_peer {
     char name[16], ready[PATH_MAX + 16], address[LOCAL_ADDRESS_SIZE];
@@ -27,7 +27,7 @@ struct local_cluster {
 
 struct local_plan {
     uint32_t n;
-    const char *const *modules;                /* NULL-ended, at most LOCAL_MODULES_MAX */
+    const char *const *modules;                /* NULL-ended */
     uint32_t slots;                            /* of each; 0 = 1 */
     bool in_process;                           /* tasks run in the peers' own processes */
     uint64_t input_mib, result_mib, stack_kib; /* limits of each; 0 = the default */

@@ -2,32 +2,31 @@
 
 #include <stdio.h>
 
+#include <peerexec/error.h>
+
 #include "cli/executor.h"
+#include "cli/forward.h"
+#include "cli/output.h"
 
 bool login_options_are_given (const struct login_options *of)
 {
     return of->hosts.n || of->files.n || of->launcher;
 }
 
-static const char **add (const char **to, const char *name, const char *value)
-{
-    to[0] = value ? name : NULL;
-    to[1] = value;
-    return value ? to + 2 : to;
-}
-
 bool login_options_start (const struct login_options *of, uint32_t slots, const char *transport,
                           pxi_up *up)
 {
+#define AT(member) offsetof (struct login_options, member)
+    static const option_entry entries[] = {UP_ENTRIES (AT (hosts), AT (files), AT (launcher))};
     char program[PATH_MAX], number[16];
-    const char *words[4 * LIST_MAX + 8], **to = words;
-    for (uint32_t i = 0; i < of->hosts.n; i++)
-        to = add (to, "--ssh", of->hosts.items[i]);
-    for (uint32_t i = 0; i < of->files.n; i++)
-        to = add (to, "--sshloginfile", of->files.items[i]);
-    to = add (to, "--transport", transport);
+    command_line line = {0};
     snprintf (number, sizeof number, "%u", slots);
-    *add (add (to, "--launcher", of->launcher), "--slots", slots ? number : NULL) = NULL;
+    command_line_forward (&line, entries, sizeof entries / sizeof *entries, of);
+    command_line_add_option (&line, "transport", transport);
+    command_line_add_option (&line, "slots", slots ? number : NULL);
     sibling_find ("peer-up", program);
-    return pxi_up_start (up, program, words);
+    const bool is_started = line.failed ? output_complain (program, px_err_text (PX_ENOMEM))
+                                        : pxi_up_start (up, program, line.words);
+    command_line_fini (&line);
+    return is_started;
 }

@@ -13,6 +13,7 @@
 
 #include "base/clock.h"
 #include "base/print.h"
+#include "cli/logins.h"
 #include "cli/options.h"
 #include "cli/output.h"
 #include "cli/say.h"
@@ -45,14 +46,7 @@ struct settings {
 
 #define AT(member) offsetof (struct settings, member)
 static const option_entry ENTRIES[] = {
-    {LIST ("ssh", AT (hosts), "HOSTS",
-           "start a peer on each of these logins, such as alice@lab1,4/lab2:2222 (4/ means four "
-           "slots). Add ':' to the list to run tasks on the local host too; peer-sh and peer-cc "
-           "use the local host even without it (repeatable)")},
-    {LIST ("sshloginfile", AT (files), "FILE",
-           "read ssh logins from FILE, one per line (repeatable)")},
-    {TEXT ("launcher", AT (launcher), "COMMAND",
-           "use COMMAND in place of ssh, such as 'docker exec -i {}'; {} is the host")},
+    UP_ENTRIES (AT (hosts), AT (files), AT (launcher)),
     {TEXT ("slurm", AT (slurm.options), "OPTIONS",
            "request Slurm allocations with these sbatch options when tasks wait")},
     {NUMBER ("max", AT (slurm.n_max), "N", 1, 1024,

@@ -297,7 +297,7 @@ int scaling_command (int argc, char **argv)
     if (code != EXIT_DONE)
         return code;
     const bool is_ready = handover_begin (&cluster, &settings.target.asked, argv + first);
-    all.launcher = (launcher){.words = cluster.words,
+    all.launcher = (launcher){.words = cluster.line.words,
                               .prepare = settings.prepare,
                               .timeout_s = settings.timeout_s,
                               .shows_output = settings.shows_output,

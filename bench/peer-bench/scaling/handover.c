@@ -80,31 +80,23 @@ static void add_option (const char *name, const char *value)
     free (all);
 }
 
-static const char **add_words (const char **to, const char *name, const char *value)
-{
-    to[0] = name;
-    to[1] = value;
-    return value ? to + 2 : to;
-}
-
 bool handover_begin (handover *made, const struct asked *cluster, char *const *words)
 {
     const char *slash = strrchr (words[0], '/');
     const bool is_peer_run = !strcmp (slash ? slash + 1 : words[0], "peer-run");
-    size_t n_words = 1;
-    while (words[n_words])
-        n_words++;
-    *made = (handover){.words = zeroed (n_words + 2 * (size_t)cluster->join.n + 8, sizeof (char *)),
-                       .lock = -1};
-    const char **to = made->words;
-    *to++ = words[0];
-    for (uint32_t i = 0; is_peer_run && i < cluster->join.n; i++)
-        to = add_words (to, "--join", cluster->join.items[i]);
+    static const option_entry entries[] = {ASKED_ENTRIES (0)};
+    struct asked forwarded = *cluster;
+    forwarded.cluster = NULL; /* use_file () puts it into the environment */
+    *made = (handover){.lock = -1};
+    command_line_add (&made->line, *words++);
     if (is_peer_run)
-        to = add_words (add_words (to, "--key", cluster->key), "--transport", cluster->transport);
+        command_line_forward (&made->line, entries, sizeof entries / sizeof *entries, &forwarded);
     else if (cluster->transport)
         add_option ("--px-transport", cluster->transport);
-    memcpy (to, words + 1, n_words * sizeof *words);
+    while (*words)
+        command_line_add (&made->line, *words++);
+    if (made->line.failed)
+        out_of_memory ();
     if (cluster->key && !cluster->join.n)
         return output_complain ("--key",
                                 "this option needs --join; to name a cluster file, use --cluster");
@@ -123,5 +115,5 @@ void handover_end (handover *of)
     if (*of->directory.path)
         scratch_remove (&of->directory);
     pxi_descriptor_close (of->lock);
-    free ((void *)of->words);
+    command_line_fini (&of->line);
 }

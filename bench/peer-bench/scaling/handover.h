@@ -3,11 +3,12 @@
 #define BENCH_PEER_BENCH_SCALING_HANDOVER_H
 
 #include "cli/cluster.h"
+#include "cli/forward.h"
 #include "cli/scratch.h"
 
 typedef struct handover {
-    const char **words; /* the command line to run, NULL last */
-    scratch directory;  /* of a cluster file for --join */
+    command_line line; /* the command to run */
+    scratch directory; /* of a cluster file for --join */
     int lock;
 } handover;
 

@@ -23,7 +23,9 @@
 #include "commands/files/commit.h"
 #include "commands/host/programs.h"
 #include "commands/protocol/protocol.h"
+#include "cli/cluster.h"
 #include "cli/executor.h"
+#include "cli/forward.h"
 #include "cli/output.h"
 #include "store/cluster.h"
 #include "store/unread.h"
@@ -32,31 +34,36 @@ enum { TRIES_MAX = 4 /* a dispatcher may end just when a call comes */ };
 
 /* ---- the dispatcher --------------------------------------------------------------------------- */
 
-/* The dispatcher has another directory. */
-static void add_option (text *to, const char *name, const char *value, bool is_file)
+/* Return the absolute path of a file, because the dispatcher has another working directory. */
+static const char *absolute (const char *file, char path[PATH_MAX])
 {
-    char path[PATH_MAX];
-    if (!value)
-        return;
-    text_push (to, name);
-    text_push (to, is_file && realpath (value, path) ? path : value);
+    return file && realpath (file, path) ? path : file;
 }
 
 /* Add the command line of the dispatcher, each word with a NUL byte. */
 static void add_arguments (text *to, const char *program, const call_cluster *cluster)
 {
-    char slots[24];
-    pxi_format (slots, sizeof slots, "%llu", (unsigned long long)cluster->slots);
-    text_push (to, program);
+    struct forwarded {
+        list_option join;
+        call_cluster cluster;
+    } all = {.cluster = *cluster};
+#define AT(member) offsetof (struct forwarded, member)
+    static const option_entry entries[] = {
+        CALL_ENTRIES (AT (join), AT (cluster.key), AT (cluster.cluster), AT (cluster.transport),
+                      AT (cluster.need), AT (cluster.software), AT (cluster.slots))};
+    char key[PATH_MAX], file[PATH_MAX];
+    command_line line = {0};
     for (const char *const *address = cluster->join; address && *address; address++)
-        add_option (to, "--join", *address, false);
-    add_option (to, "--key", cluster->key, true);
-    add_option (to, "--cluster", cluster->cluster,
-                cluster->cluster && strchr (cluster->cluster, '/'));
-    add_option (to, "--need", cluster->need, false);
-    add_option (to, "--software", cluster->software, false);
-    add_option (to, "--transport", cluster->transport, false);
-    add_option (to, "--jobs", cluster->slots ? slots : NULL, false);
+        all.join.items[all.join.n++] = *address;
+    all.cluster.key = absolute (cluster->key, key);
+    if (cluster->cluster && strchr (cluster->cluster, '/'))
+        all.cluster.cluster = absolute (cluster->cluster, file);
+    command_line_forward (&line, entries, sizeof entries / sizeof *entries, &all);
+    text_push (to, program);
+    for (size_t i = 0; i < line.n; i++)
+        text_push (to, line.words[i]);
+    to->failed |= line.failed;
+    command_line_fini (&line);
 }
 
 /* Name the socket by all that makes a dispatcher another one. It is abstract, so no file of it stays. The cluster file
