@@ -1,4 +1,4 @@
-/* base/text: one text, saved as editors save it, and what is no text; base/names. */
+/* base/text: one text, saved as editors save it, and what is no text; base/names; base/zpl. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,6 +9,7 @@
 
 #include "base/names.h"
 #include "base/text.h"
+#include "base/zpl.h"
 #include "leak.h"
 
 static char path[] = "/tmp/peerexec-text-XXXXXX";
@@ -177,4 +178,41 @@ Test (names, the_nearest_comes_first_and_as_many_as_fit)
     pxi_names_list ("naer", many, 100, text, sizeof text);
     cr_expect (strstr (text, "near, far-away, ") == text, "%s", text);
     cr_expect_str_eq (text + strlen (text) - 5, ", ...");
+}
+
+/* Write the parts of a line as "NAME|VALUE|FLAGS", where a missing value is "-". */
+static const char *parts_of (const char *text, pxi_zpl_rule rule, char to[64])
+{
+    const pxi_zpl_line line = pxi_zpl_split (text, rule);
+    snprintf (to, 64, "%.*s|%.*s|%s%s%s%s", (int)line.name_size, line.name,
+              line.value ? (int)line.value_size : 1, line.value ? line.value : "-",
+              line.is_empty ? "e" : "", line.is_indented ? "i" : "", line.is_unclosed ? "u" : "",
+              line.has_rest ? "r" : "");
+    return to;
+}
+
+Test (zpl, the_two_rules_differ_only_in_text_without_quotes)
+{
+    static const struct {
+        const char *text, *words, *phrases;
+    } rows[] = {
+        {"# a = 1", "|-|e", "|-|e"},
+        {" \t\na = 1", "|-|ei", "|-|ei"},
+        {"curve # keys\n", "curve|-|", "curve|-|"},
+        {"\ta=1 # one\nb", "a|1|i", "a|1|i"},
+        {"a = \n1", "a||", "a||"},
+        {"a = 'x \" # y' # z", "a|x \" # y|", "a|x \" # y|"},
+        {"a = \"x\" y", "a|x|r", "a|x|r"},
+        {"a = \"x\n\"", "a|x|u", "a|x|u"},
+        {"a = x y ", "a|x|r", "a|x y|"},
+        {"a = x#y", "a|x#y|", "a|x|"},
+        {"a b = 1", "a|-|r", "a b|1|"},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        char parts[64];
+        cr_expect_str_eq (parts_of (rows[i].text, PXI_ZPL_WORDS, parts), rows[i].words, "row %zu",
+                          i);
+        cr_expect_str_eq (parts_of (rows[i].text, PXI_ZPL_PHRASES, parts), rows[i].phrases,
+                          "row %zu", i);
+    }
 }

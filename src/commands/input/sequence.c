@@ -1,4 +1,4 @@
-/* The order and the number of the combinations. They are streamed, unless --shuf or {##} needs all of them in memory. */
+/* The order and the number of the combinations. They are streamed, unless --shuf or {##} needs them in memory. */
 #include "commands/input/state.h"
 
 #include <errno.h>
