@@ -249,8 +249,8 @@ px_err pxi_agent_wait_joined (pxi_agent *agent, const char *const *texts, uint32
         if (best.diagnosis != PXI_DIAGNOSIS_ACCEPTED || waited_ns >= slow_ns)
             return explain_silence (agent, texts, n, &best, waited_ns, why);
         if (!is_logged && waited_ns >= QUIET_NS)
-            pxi_log (&agent->log, PX_LOG_WARNING, "cluster", PXI_DIAGNOSIS_WAITING, best.address,
-                     (double)slow_ns / 1e9);
+            pxi_log (&agent->log, PX_LOG_WARNING, PXI_SLOW_SCOPE, PXI_DIAGNOSIS_WAITING,
+                     best.address, (double)slow_ns / 1e9);
         is_logged = waited_ns >= QUIET_NS;
         err = wait_until (agent, texts, n, px_deadline_ns (DIAGNOSE_NS), why);
     }

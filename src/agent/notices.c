@@ -31,6 +31,7 @@
 #include "agent/state.h"
 #include "agent/transfer/transfer.h"
 #include "base/clock.h"
+#include "base/findings.h"
 #include "base/number.h"
 #include "base/print.h"
 #include "module/range.h"
@@ -101,6 +102,7 @@ pxi_bytes *pxi_notices_survived (pxi_bytes *chain, const pxi_bytes *crash)
         pxi_chain_decode (chain, &own) == PX_OK && pxi_chain_decode (crash, &before) == PX_OK;
     size_t n = own.n_failures + before.n_failures;
     pxi_chain both = own;
+    both.has_device_fault |= before.has_device_fault;
     pxi_bytes *made = NULL;
     if (is_read && before.n_failures && (both.failures = calloc (n, sizeof *both.failures))) {
         for (both.n_failures = 0; both.n_failures < n; both.n_failures++) {
@@ -797,14 +799,23 @@ static void hand_back (pxi_agent *agent, pxi_agent_run *run, const pxi_handback 
                             pxi_clock_ns () - run->begun_ns, &outcome);
 }
 
+static void log_death (pxi_agent *agent, const pxi_process *process, const pxi_note_died *died)
+{
+    pxi_log (&agent->log, PX_LOG_WARNING, "executor", "process %d ended%s %s",
+             (int)process->child.pid, process->starved ? ":" : " by", died->text);
+    if (!died->run || process->starved)
+        return;
+    pxi_try_note ("crash", died->text);
+    if (died->has_bad_pointer)
+        pxi_try_note ("bad pointer", "");
+}
+
 static void on_died (pxi_agent *agent, pxi_agent_executor *executor, const pxi_note_died *died)
 {
     const pxi_handback *handback = pxi_verdict_handback (executor->process->client->page);
     const bool hands_back = handback && handback->is_set && !executor->process->client->killed;
     if (!executor->process->client->killed && !hands_back)
-        pxi_log (&agent->log, PX_LOG_WARNING, "executor", "process %d ended%s %s",
-                 (int)executor->process->client->child.pid,
-                 executor->process->client->starved ? ":" : " by", died->text);
+        log_death (agent, executor->process->client, died);
     if (is_too_old (executor)) {
         pxi_reasons_note (agent, agent->id, executor->module->key, died->text, strlen (died->text));
         pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_MODULE,

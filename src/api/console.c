@@ -11,7 +11,7 @@
 #include "base/digest.h"
 #include "base/number.h"
 #include "base/print.h"
-#include "device/range.h"
+#include "exec/notes.h"
 
 enum { BAR_WIDTH = 30, FAILURES_SIZE = 8192 };
 #define REDRAW_NS (200 * PXI_MS)
@@ -72,19 +72,6 @@ px_err pxi_console_wait (pxi_console *console, pxi_root *root, uint64_t deadline
     }
 }
 
-static bool begins_with (const char *text, const char *words)
-{
-    return strncmp (text, words, strlen (words)) == 0;
-}
-
-/* Return whether a kernel has not compiled, has failed or hung, or has computed wrong results. */
-static bool is_of_kernel (const px_failure *failure)
-{
-    return (failure->code == PX_EFAILED || failure->code == PX_ECRASH ||
-            failure->code == PX_ETIMEOUT) &&
-           begins_with (failure->message, PXI_RANGE_WRONG_ON_DEVICE);
-}
-
 /* Return whether the last list was the same. Every job that uses a barred kernel has its failure. */
 static bool is_repeated (pxi_console *console, const char *text)
 {
@@ -102,14 +89,14 @@ static void print_warning (pxi_console *console, const px_failure *note)
         fprintf (stderr, "%s: %s\n", console->program, line);
 }
 
-void pxi_console_end (pxi_console *console, const px_outcome *outcome)
+void pxi_console_end (pxi_console *console, const pxi_root *root, const px_outcome *outcome)
 {
+    const bool has_device_fault = root->chain.has_device_fault;
     bool has_crashed = false, has_bad_kernel = false;
     for (size_t i = 0; outcome->code == PX_OK && i < outcome->n_failures; i++) {
-        bool is_bad_kernel = is_of_kernel (&outcome->failures[i]);
-        has_crashed |= outcome->failures[i].code == PX_ECRASH && !is_bad_kernel;
-        has_bad_kernel |= is_bad_kernel;
-        if (begins_with (outcome->failures[i].message, PXI_NOTE_WARNS))
+        has_crashed |= !has_device_fault && outcome->failures[i].code == PX_ECRASH;
+        has_bad_kernel |= has_device_fault && pxi_is_fault (outcome->failures[i].code);
+        if (pxi_note_is_warning (&outcome->failures[i]))
             print_warning (console, &outcome->failures[i]);
     }
     char *text = has_crashed || has_bad_kernel ? malloc (FAILURES_SIZE) : NULL, *rest = text;

@@ -22,6 +22,6 @@ void pxi_console_erase (pxi_console *console);
 px_err pxi_console_wait (pxi_console *console, pxi_root *root, uint64_t deadline_ns,
                          px_outcome *outcome);
 /* List the crashes that a job has survived, and the faults of its kernels. */
-void pxi_console_end (pxi_console *console, const px_outcome *outcome);
+void pxi_console_end (pxi_console *console, const pxi_root *root, const px_outcome *outcome);
 
 #endif

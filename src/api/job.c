@@ -245,7 +245,7 @@ static void end_for_program (px_job *job, const px_outcome *outcome)
     for (size_t i = 0; peer->is_tried && i < outcome->n_failures; i++)
         pxi_try_note_failure (&outcome->failures[i]);
     pxi_log_deliver (pxi_agent_log (peer->agent), PXI_LOG_DELIVER_NS);
-    pxi_console_end (peer->console, outcome);
+    pxi_console_end (peer->console, job->root, outcome);
     peer->n_unfinished -= !is_of_loops;
 }
 

@@ -17,6 +17,7 @@
 #include "base/prng.h"
 #include "base/thread.h"
 #include "exec/call.h"
+#include "exec/notes.h"
 #include "exec/resident/buffers.h"
 #include "exec/task.h"
 #include "module/range.h"
@@ -80,9 +81,7 @@ static void print_notes (px_task *task, launcher *job, bool has_failed)
     for (size_t i = 0; i < notes.n; i++) {
         const px_failure *note = &notes.items[i];
         char place[PX_WHY_SIZE];
-        const bool warns = strncmp (note->message, PXI_NOTE_WARNS, strlen (PXI_NOTE_WARNS)) == 0;
-        const bool is_fault =
-            note->code == PX_EFAILED || note->code == PX_ECRASH || note->code == PX_ETIMEOUT;
+        const bool warns = pxi_note_is_warning (note), is_fault = pxi_is_fault (note->code);
         pxi_format (place, sizeof place, warns ? "%s" : "%s: recovered from a failure on %s",
                     note->task, note->peer);
         const uint64_t key = pxi_mix_text (pxi_mix_text (1, place), note->message);

@@ -26,6 +26,7 @@
 #include "base/affinity.h"
 #include "core/limits.h"
 #include "exec/port.h"
+#include "net/diagnosis.h"
 #include "snapshot/memcheck.h"
 #include "snapshot/nest.h"
 #include "store/rendezvous.h"
@@ -88,7 +89,7 @@ static void print_line (void *context, px_log_level level, const char *scope, co
     if (level <= PX_LOG_ERROR || is_noted || is_impure || strcmp (scope, "verify") == 0 ||
         strcmp (scope, "results") == 0 || is_tuning_shown (settings, level, scope) ||
         (level <= PX_LOG_WARNING &&
-         (strcmp (scope, "cluster") == 0 || strcmp (scope, "loop") == 0 ||
+         (pxi_scope_is_of_cluster (scope) || strcmp (scope, "loop") == 0 ||
           strcmp (scope, PXI_UNREAD_SCOPE) == 0)))
         fprintf (stderr, "%s: %s\n", settings->rest[0], text);
 }

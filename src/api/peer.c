@@ -40,6 +40,7 @@
 #include "core/need.h"
 #include "exec/barrier.h"
 #include "exec/port.h"
+#include "net/diagnosis.h"
 #include "net/key.h"
 #include "net/search.h"
 #include "net/transport.h"
@@ -408,7 +409,7 @@ static px_err join_cluster (pxi_agent *agent, const px_peer_options *options,
     if (err != PX_ENOPEER)
         return pxi_fail (err, why, "%s", reason);
     if (!file->expects_hosts)
-        pxi_log (pxi_agent_log (agent), PX_LOG_WARNING, "cluster",
+        pxi_log (pxi_agent_log (agent), PX_LOG_WARNING, PXI_ALONE_SCOPE,
                  "no peer of the cluster in %s answers, so this peer is alone: %s", file->path,
                  reason);
     return PX_OK;

@@ -34,9 +34,9 @@
 #include "base/log.h"
 #include "base/slice.h"
 #include "core/limits.h"
+#include "exec/notes.h"
 #include "wire/text.h"
 
-#define VARIABLE "PX_TRY"
 #define ALONE "alone"
 #define UNREPEATED "PX_TRY_UNREPEATED" /* set in the second run with other peers */
 #define ALONE_MAX_NS (300 * PXI_SECOND)
@@ -47,7 +47,7 @@ enum { HELPED_TIMES = 10, SHOWN_MAX = 5, LOOK_MS = 1 };
 
 pxi_try_role pxi_try_begin (void)
 {
-    const char *value = getenv (VARIABLE);
+    const char *value = getenv (PXI_TRY_VARIABLE);
     if (!value)
         return PXI_TRY_LEADS;
     prctl (PR_SET_PDEATHSIG, SIGKILL);
@@ -68,28 +68,13 @@ uint32_t pxi_try_slots (void)
 
 /* ---- in the run with other peers --------------------------------------------------------------- */
 
-void pxi_try_note (const char *scope, const char *text)
-{
-    char line[PXI_LOG_TEXT_MAX];
-    int size = snprintf (line, sizeof line - 1, "%s\t%s", scope, text);
-    int fd = open (getenv (VARIABLE), O_WRONLY | O_APPEND | O_CLOEXEC);
-    size = size < (int)sizeof line - 1 ? size : (int)sizeof line - 2;
-    for (char *at = line; (at = strchr (at, '\n'));)
-        *at = ' ';
-    line[size] = '\n';
-    ssize_t written = fd >= 0 ? write (fd, line, (size_t)size + 1) : 0;
-    (void)written; /* the report lacks it */
-    pxi_descriptor_close (fd);
-}
-
 void pxi_try_note_failure (const px_failure *failure)
 {
-    static const char because[] = "because ";
     char text[PXI_LOG_TEXT_MAX];
-    const char *why = failure->code == PX_EDIFFERS ? strstr (failure->message, because) : NULL;
-    if (!why)
+    const char *reason = pxi_differs_reason (failure);
+    if (!*reason)
         return;
-    snprintf (text, sizeof text, "%s cannot run on other hosts, %s", failure->task, why);
+    snprintf (text, sizeof text, "%s cannot run on other hosts, because %s", failure->task, reason);
     pxi_try_note ("differs", text);
 }
 
@@ -179,7 +164,7 @@ static bool run (const tried_program *trial, const char *role, uint64_t limit_ns
                                  .outputs = outputs,
                                  .input = input >= 0 ? &input : NULL};
     uint64_t began_ns = pxi_clock_ns (), now_ns = began_ns;
-    setenv (VARIABLE, role, 1);
+    setenv (PXI_TRY_VARIABLE, role, 1);
     int result = outputs[0] < 0 || outputs[1] < 0 ? errno : pxi_child_start (&child, &plan);
     if (result)
         fprintf (stderr, "%s: cannot be started: %s\n", trial->name, strerror (result));
@@ -296,21 +281,6 @@ static void show (text messages, FILE *to)
     }
 }
 
-/* Peers log how their executors have ended. Note what is the same for all of them. */
-static void note_crashes (text log)
-{
-    char what[PXI_LOG_TEXT_MAX];
-    while (log.size) {
-        text line = pxi_slice_take_line (&log);
-        const char *by = memmem (line.at, line.size, " ended by ", 10);
-        size_t size = by ? line.size - (size_t)(by + 10 - line.at) : 0;
-        if (by && memmem (by, size, " in task ", 9)) {
-            pxi_text_clean (what, sizeof what - 1, by + 10, size);
-            pxi_try_note ("crash", what);
-        }
-    }
-}
-
 static const char pointer[] = "  A pointer in an input or a result is not valid in another "
                               "process: pass the data that it points to\n";
 /* When nothing was noted that explains a difference. */
@@ -329,7 +299,7 @@ static void list_causes (tried_program *trial)
     const bool has_globals = list (trial, "differs", "", "");
     list (trial, "loop", "", "");
     if (list (trial, "crash", "tasks crash on other peers: ", "") && !has_globals &&
-        has_note (trial, "\tsignal 11 "))
+        has_note (trial, "bad pointer\t"))
         printf ("%s", pointer);
     if (list (trial, "impure", "", "")) {
         bool reads_clock = explain (trial, "clock", "pass the time in their input");
@@ -384,8 +354,6 @@ static bool run_helped (tried_program *trial, const attempt *alone, attempt *hel
     }
     snprintf (path, sizeof path, "/proc/%d/fd/%d", (int)getpid (), notes);
     const bool has_run = run (trial, path, HELPED_MIN_NS + HELPED_TIMES * alone->took_ns, helped);
-    if (has_run)
-        note_crashes (helped->printed[1]);
     trial->notes = pxi_slice_map (notes);
     pxi_descriptor_close (notes);
     return has_run;

@@ -10,6 +10,8 @@
 
 #include <peerexec/peer.h>
 
+#include "base/findings.h"
+
 enum { PXI_TRY_PEERS = 3 }; /* that help in the second run: one is lost, one is late */
 
 typedef enum pxi_try_role {
@@ -32,8 +34,6 @@ int pxi_try (const char *name, char *const *argv, const char *with);
 
 /* The functions below are for PXI_TRY_HELPED. */
 
-/* Note what the report needs: a line of the library's log, with its scope. */
-void pxi_try_note (const char *scope, const char *text);
 /* Note a failure or a warning of a job, if it says why a task cannot run on other hosts. */
 void pxi_try_note_failure (const px_failure *failure);
 /* Have executors that are started from now on note what tasks do. px_try.so lies beside their program. */

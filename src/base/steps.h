@@ -14,7 +14,7 @@ enum {
     PXI_STEPS_SIZE = 400, /* so that an explanation (PX_WHY_SIZE) has room for it */
 };
 
-/* before a chain that is closed, or that has its beginning elsewhere */
+/* The introduction of each failure with PX_ECYCLE. A chain follows that is closed, or has its beginning elsewhere. */
 #define PXI_STEPS_SELF "depends on itself: "
 
 /* Name a request by its task and its input. An input is shown as text, as numbers of 32 bits or as bytes, whatever it

@@ -17,11 +17,6 @@
 
 #include "module/range.h"
 
-/* The beginnings of messages of failures that a job has survived, because C has done what a device did not do, or did
- * wrong. */
-#define PXI_RANGE_NOT_ON_DEVICE PXI_RANGE_WRONG_ON_DEVICE "code could not run on "
-#define PXI_RANGE_WRONG_ON_DEVICE "device "
-
 /* Where parts lie. Parts that there are not have size 0. */
 typedef struct pxi_range_view {
     uint64_t begin, end, n_partials;

@@ -27,6 +27,7 @@
 #include "exec/data.h"
 #include "exec/fiber.h"
 #include "exec/lanes.h"
+#include "exec/notes.h"
 #include "exec/order.h"
 #include "exec/orphans.h"
 #include "exec/pool.h"
@@ -649,6 +650,7 @@ static void note_why (pxi_pool *pool, pxi_item *item, const pxi_bytes *bytes)
         else
             pxi_run_note (pxi_item_run (item), &chain.failures[i]);
     }
+    pxi_item_run (item)->has_device_fault |= chain.has_device_fault;
     pxi_chain_fini (&chain);
 }
 
@@ -819,6 +821,7 @@ static pxi_item *set_outcome (pxi_pool *pool, pxi_item *item, pxi_cmd_complete *
     pxi_call_hear (pool, item, &chain);
     for (size_t i = 0; item->code == PX_OK && i < chain.n_failures; i++)
         pxi_run_note (run, &chain.failures[i]);
+    run->has_device_fault |= item->code == PX_OK && chain.has_device_fault;
     pxi_item *others = item->code != PX_OK ? pxi_cycle_returned (pool, item, &chain) : NULL;
     pxi_chain_fini (&chain);
     return others;

@@ -11,6 +11,7 @@
 #include "base/print.h"
 #include "base/sized.h"
 #include "exec/broadcast.h"
+#include "exec/notes.h"
 #include "exec/pool.h"
 #include "exec/run.h"
 #include "exec/task.h"

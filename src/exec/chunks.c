@@ -579,6 +579,7 @@ void pxi_range_tell_wrong (pxi_range *range, const pxi_who *who, const char *why
     pthread_mutex_lock (&pool->lock);
     pxi_cut_wrong (&range->cut, who, pxi_clock_ns ());
     pxi_run_note (range->branch->task->fiber->run, &note);
+    range->branch->task->fiber->run->has_device_fault = true;
     if (range->is_variant)
         use_slots (pool, range->task, PXI_RANK_YES);
     else

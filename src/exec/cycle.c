@@ -179,9 +179,8 @@ pxi_item *pxi_cycle_returned (pxi_pool *pool, const pxi_item *item, const pxi_ch
     const px_failure *why = find_cycle (chain);
     if (!why)
         return NULL;
-    size_t before = strlen (PXI_STEPS_SELF);
-    const char *said = strncmp (why->message, PXI_STEPS_SELF, before) ? "" : why->message + before;
-    snprintf (steps, sizeof steps, "%s", said);
+    snprintf (steps, sizeof steps, "%s",
+              why->message + strnlen (why->message, strlen (PXI_STEPS_SELF)));
     for (const pxi_item *at = above (item); at && !pxi_steps_are_closed (steps); at = above (at))
         pxi_cycle_add (pool, at, steps);
     return fail_with (pool, pxi_item_run (item), *why, steps);

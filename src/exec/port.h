@@ -32,9 +32,6 @@ typedef struct pxi_outcome {
     pxi_bytes *chain;
 } pxi_outcome;
 
-/* Begins the message of a note that a program of px_main () prints although its job succeeds. */
-#define PXI_NOTE_WARNS "warning: "
-
 /* The branch point whose number limits the remote subtasks of all loops of a job together. Under such a limit, a remote
  * subtask gets one slot, and its own loops stay on its host. PXI_NUMBER_MAX is no limit, but has the job report this
  * point if its loops are nested. */
@@ -297,6 +294,7 @@ enum { PXI_NOTE_TEXT_SIZE = 160 };
 typedef struct pxi_note_died {
     uint64_t run;                  /* of the culprit; 0 = not known */
     uint32_t task;                 /* the culprit */
+    bool has_bad_pointer;          /* SIGSEGV has ended the process, but no stack has overflowed */
     char text[PXI_NOTE_TEXT_SIZE]; /* for people: "signal 11 in task uts.count of module uts" */
 } pxi_note_died;
 
@@ -463,8 +461,6 @@ typedef struct pxi_receiver {
 #define PXI_INPUT_RAISED "raise the limit with --input-mib, --px-input-mib or input_size_max"
 #define PXI_RESULT_RAISED "raise the limit with --result-mib, --px-result-mib or result_size_max"
 
-/* Begins the message of each failure with PX_EDIFFERS. */
-#define PXI_DIFFERS "the task cannot run on another host, because "
 enum { PXI_HANDBACK_ALL = UINT32_MAX };
 
 /* Tells a peer that its executor process may die because a task lacks something of the submitter. */

@@ -316,12 +316,12 @@ static bool are_same (range_run *run, const range_result *result, uint64_t first
             continue;
         same = is_same (run, result, i, first, n, c + view.offsets[i], view.sizes[i], &element);
         if (!same)
-            snprintf (why, PX_WHY_SIZE,
-                      PXI_RANGE_WRONG_ON_DEVICE
-                      "%u and the C implementation disagree on output argument %u of range task "
-                      "'%s', at element %" PRIu64 " of the indices [%" PRIu64 ", %" PRIu64
-                      "): correct the code, or allow for rounding with the argument's tolerance",
-                      result->who.device, i + 1, run->def->name, element, begin, end);
+            snprintf (
+                why, PX_WHY_SIZE,
+                "device %u and the C implementation disagree on output argument %u of range task "
+                "'%s', at element %" PRIu64 " of the indices [%" PRIu64 ", %" PRIu64
+                "): correct the code, or allow for rounding with the argument's tolerance",
+                result->who.device, i + 1, run->def->name, element, begin, end);
     }
     free (c);
     return same;

@@ -241,6 +241,7 @@ static pxi_bytes *encode_chain (pxi_pool *pool, pxi_pool_run *run, pxi_failures 
                        .thrown_size = has_subtasks (run) ? pxi_bytes_size (run->thrown) : 0,
                        .n_repeats = n_repeats,
                        .has_written = run->has_written,
+                       .has_device_fault = run->has_device_fault,
                        .bound = bound};
     pxi_bytes *bytes = pxi_chain_encode (&chain);
     free (shares);

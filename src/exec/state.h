@@ -138,8 +138,9 @@ typedef struct pxi_pool_run {
     pxi_bytes *thrown;         /* of px_call_threw (); NULL = none */
     pxi_trail trail;           /* for subtasks that leave */
     pxi_orphan_table *orphans; /* that its subtasks may adopt; NULL = none */
-    _Atomic bool has_written;  /* a task below it has overwritten or removed a file */
-    _Atomic bool has_sent;     /* some of its subtasks have left */
+    bool has_device_fault; /* a note says that a kernel has failed, or has computed wrong results */
+    _Atomic bool has_written; /* a task below it has overwritten or removed a file */
+    _Atomic bool has_sent;    /* some of its subtasks have left */
     pxi_repeats repeats;
     pxi_list in_pool;
     pxi_list away; /* branches of which subtasks have left; under pool->lock */

@@ -16,6 +16,7 @@
 #include "exec/branch.h"
 #include "exec/call.h"
 #include "exec/data.h"
+#include "exec/notes.h"
 #include "exec/run.h"
 
 enum { TAG_CLASS = PX_CLASS_SCALAR - 1, TAG_IS_STRICT = PX_CLASS_SCALAR, TAG_SHIFT = 3 };

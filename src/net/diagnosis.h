@@ -2,6 +2,8 @@
 #ifndef PXI_NET_DIAGNOSIS_H
 #define PXI_NET_DIAGNOSIS_H
 
+#include <string.h>
+
 #include <peerexec/peer.h>
 
 #include "net/transport.h"
@@ -22,7 +24,18 @@ pxi_diagnosis pxi_diagnose (const pxi_transport *transport, const pxi_address *a
 void pxi_diagnosis_explain (pxi_diagnosis diagnosis, const char *key, char text[PX_WHY_SIZE]);
 
 /* The notice for users who wait. Its arguments are the address and the limit in seconds, as a double. */
-#define PXI_DIAGNOSIS_WAITING "%s " PXI_DIAGNOSIS_LATE "; waiting for up to %.0f s"
-#define PXI_DIAGNOSIS_LATE "accepts connections, but has not answered yet"
+#define PXI_DIAGNOSIS_WAITING                                                                      \
+    "%s accepts connections, but has not answered yet; waiting for up to %.0f s"
+
+/* The scopes, in a peer's log, of that notice and of the warning that no peer of the cluster file answers. */
+#define PXI_SLOW_SCOPE "slow"
+#define PXI_ALONE_SCOPE "alone"
+
+/* Return whether a line of this scope is about the peer's membership of its cluster. */
+static inline bool pxi_scope_is_of_cluster (const char *scope)
+{
+    return !strcmp (scope, "cluster") || !strcmp (scope, PXI_SLOW_SCOPE) ||
+           !strcmp (scope, PXI_ALONE_SCOPE);
+}
 
 #endif

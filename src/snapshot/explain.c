@@ -16,6 +16,7 @@
 #include "base/names.h"
 #include "base/number.h"
 #include "base/print.h"
+#include "base/prng.h"
 #include "module/elf_file.h"
 #include "module/scratch.h"
 #include "module/symbols.h"
@@ -175,12 +176,9 @@ static bool is_coverage (uint64_t address)
     return has_runtime;
 }
 
-/* Return whether the memory is the output of an item. */
-static bool print_memory (pxi_printer *to, uint64_t address, const px_loop *loop)
+/* Name the items that have the address as their output. Return whether there is one. */
+static bool print_output (pxi_printer *to, uint64_t address, const px_loop *loop)
 {
-    char name[NAME_SIZE];
-    uint64_t in_file;
-    const char *file = file_of (address, &in_file);
     bool is_output = false;
     for (const px_memory *at = loop->memory; at && at->kind != PX_MEMORY_END; at++) {
         const uint64_t row = (address - (uintptr_t)at->address) / pxi_max (at->size, 1);
@@ -193,12 +191,21 @@ static bool print_memory (pxi_printer *to, uint64_t address, const px_loop *loop
             is_output = true;
         }
     }
+    return is_output;
+}
+
+/* Name the memory at an address. In a list, a variable has only its name, and unnamed memory has no address. */
+static void print_name (pxi_printer *to, uint64_t address, const px_loop *loop, bool is_listed)
+{
+    char name[NAME_SIZE];
+    uint64_t in_file;
+    const char *file = file_of (address, &in_file);
     const uint64_t holder = file ? 0 : holder_of (address, &(pxi_extent){0});
     const char *library = library_of (file ? address : holder, loop);
     if (is_coverage (address))
         pxi_print (to, "the counters of a coverage tool");
     else if (name_of (address, name))
-        pxi_print (to, "the variable '%s'%s%s", name, library ? " of " : "",
+        pxi_print (to, "%s'%s'%s%s", is_listed ? "" : "the variable ", name, library ? " of " : "",
                    library ? library : "");
     else if (file)
         pxi_print (to, "a variable of %s", file);
@@ -210,8 +217,17 @@ static bool print_memory (pxi_printer *to, uint64_t address, const px_loop *loop
         pxi_print (to, "the heap memory of %s", library);
     else if (name_of (holder, name))
         pxi_print (to, "the heap memory of the variable '%s'", name);
+    else if (is_listed)
+        pxi_print (to, "memory without a name");
     else
         pxi_print (to, "memory at 0x%" PRIx64, address);
+}
+
+/* Return whether the memory is the output of an item. */
+static bool print_memory (pxi_printer *to, uint64_t address, const px_loop *loop)
+{
+    const bool is_output = print_output (to, address, loop);
+    print_name (to, address, loop, false);
     return is_output;
 }
 
@@ -229,6 +245,15 @@ static pxi_extent extent_of (uint64_t address)
     return found;
 }
 
+static bool is_repeated (const uint64_t *keys, size_t index)
+{
+    for (size_t i = 0; i < index; i++) {
+        if (keys[i] == keys[index])
+            return true;
+    }
+    return false;
+}
+
 /* List the memory that a stopped chunk has changed besides `first`, each name once. Memory without a name counts as
  * one. Each lookup reads a file or searches all variables, so their number is limited. */
 static void print_other_changes (pxi_printer *to, const pxi_chunk_result *result, uint64_t first)
@@ -237,9 +262,9 @@ static void print_other_changes (pxi_printer *to, const pxi_chunk_result *result
     const pxi_chunk_note *note = NULL;
     while ((note = pxi_result_next (result, note)) && note->kind != PXI_CHUNK_UNDECLARED)
         continue;
-    char seen[2 * PXI_LOG_TEXT_MAX] = "", name[3 * NAME_SIZE];
+    char name[3 * NAME_SIZE];
     const uint64_t *addresses = note ? (const uint64_t *)(note + 1) : NULL;
-    pxi_printer all = {seen, sizeof seen, 0};
+    uint64_t keys[LOOKUPS_MAX]; /* hashes of the names of `known` */
     pxi_extent known[LOOKUPS_MAX];
     const char *separator = ". The items also change ";
     for (size_t i = 0, n = 0; note && i <= note->size / sizeof first && n < LOOKUPS_MAX; i++) {
@@ -251,20 +276,17 @@ static void print_other_changes (pxi_printer *to, const pxi_chunk_result *result
             continue;
         known[n++] = extent_of (address);
         pxi_printer one = {name, sizeof name, 0};
-        print_memory (&one, address, &(px_loop){0});
-        if (pxi_name_begins (name, "memory at"))
-            pxi_format (name, sizeof name, "memory without a name");
-        if (strstr (seen, name))
+        print_name (&one, address, &(px_loop){0}, true);
+        keys[n - 1] = pxi_mix_text (1, name);
+        if (is_repeated (keys, n - 1))
             continue;
-        pxi_print (&all, "%s\n", name);
         if (!i)
             continue;
         if (to->needed + strlen (name) + SPARE_SIZE > to->size) {
             pxi_print (to, "%sfurther variables", separator);
             return;
         }
-        pxi_print (to, "%s%s", separator,
-                   name + (pxi_name_begins (name, "the variable ") ? strlen ("the variable ") : 0));
+        pxi_print (to, "%s%s", separator, name);
         separator = ", ";
     }
 }

@@ -118,6 +118,7 @@ pxi_bytes *pxi_chain_encode (const pxi_chain *chain)
     pxi_arena_init (&arena, UNPACK_MAX);
     out.has_bound = out.bound = chain->bound;
     out.has_has_written = out.has_written = chain->has_written;
+    SET (&out, has_device_fault, chain->has_device_fault);
     SET (&out, scheduling_ns, chain->scheduling_ns);
     SET (&out, duplicate_ns, chain->duplicate_ns);
     SET (&out, next_s, chain->next_s);
@@ -250,6 +251,7 @@ static px_err take (const Pxi__Wire__Chain *in, pxi_chain *chain)
     chain->n_failures_dropped = in->n_failures_dropped;
     chain->bound = in->bound != 0;
     chain->has_written = in->has_written != 0;
+    chain->has_device_fault = in->has_device_fault != 0;
     chain->scheduling_ns = in->scheduling_ns;
     chain->duplicate_ns = in->duplicate_ns;
     chain->next_s = in->next_s;

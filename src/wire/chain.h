@@ -43,8 +43,8 @@ typedef struct pxi_chain {
     size_t thrown_size;
     uint32_t n_repeats; /* the most times that a subtree below it has run again (exec/call.c) */
     bool bound;         /* the result may depend on the job: others must not reuse it */
-    bool has_written;   /* as in pxi_pool_run */
-    void *memory;       /* everything above lies in it */
+    bool has_written, has_device_fault; /* as in pxi_pool_run */
+    void *memory;                       /* everything above lies in it */
 } pxi_chain;
 
 /* NULL when out of memory. Over the limits: cut and counted, never an error. */

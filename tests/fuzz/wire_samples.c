@@ -754,7 +754,8 @@ void wire_chain_sample (pxi_chain *chain)
                          .n_requests = 2,
                          .thrown = "\0\xff any bytes",
                          .thrown_size = 12,
-                         .n_repeats = 2};
+                         .n_repeats = 2,
+                         .has_device_fault = true};
 }
 
 static bool text_is_bad (const char *text, size_t size_max)
@@ -810,6 +811,7 @@ bool wire_chain_same (const pxi_chain *a, const pxi_chain *b)
                 a->n_points == b->n_points && a->n_requests == b->n_requests &&
                 a->n_failures_dropped == b->n_failures_dropped &&
                 a->thrown_size == b->thrown_size && a->n_repeats == b->n_repeats &&
+                a->has_device_fault == b->has_device_fault &&
                 (!a->thrown_size || memcmp (a->thrown, b->thrown, a->thrown_size) == 0);
     for (size_t i = 0; same && i < a->n_failures; i++)
         same = failures_same (&a->failures[i], &b->failures[i]);

@@ -59,6 +59,7 @@ HOST_ALLOWED = {
     ('base', 'capacity.c.o'): {'getenv'},  # the GPUs and the Slurm allocation that this process was given
     ('base', 'affinity.c.o'): {'getenv'},  # whether OpenMP pins threads
     ('base', 'fixed.c.o'): {'secure_getenv'},  # what a test has fixed
+    ('base', 'findings.c.o'): {'secure_getenv'},  # whether --px-try has started this process
     ('base', 'compat.c.o'): {'strerror_l'},  # with the C locale
     ('exec', 'guard.c.o'): {'_exit'},  # a child that a task has forked
     ('exec', 'purity_runs.c.o'): {'_exit'},  # an executor whose task must not go on
@@ -399,7 +400,7 @@ def the_version_is_the_same_everywhere(project):
 
 
 # Update the digest when the messages change. If a release has the recorded version, raise PXI_WIRE_VERSION first.
-WIRE_VERSION, WIRE_DIGEST = 2, 'a8aa294c57185b65'
+WIRE_VERSION, WIRE_DIGEST = 2, '8a9dec14123fc1a0'
 
 
 def changed_messages_have_a_new_version(project):

@@ -53,7 +53,7 @@ static void note_slow (const char *notice)
 
 static void take_log (void *context, px_log_level level, const char *scope, const char *line)
 {
-    if (level == PX_LOG_WARNING && strstr (line, PXI_DIAGNOSIS_LATE))
+    if (!strcmp (scope, PXI_SLOW_SCOPE))
         note_slow (line);
     hosts_take_log (context, level, scope, line);
 }

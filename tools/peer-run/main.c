@@ -36,6 +36,7 @@
 #include "cli/terms.h"
 #include "cli/watch.h"
 #include "core/need.h"
+#include "net/diagnosis.h"
 #include "store/unread.h"
 
 enum {
@@ -471,6 +472,7 @@ static void print_line (void *context, px_log_level level, const char *scope, co
     const struct settings *settings = context;
     if (settings->is_tried && level <= PX_LOG_WARNING)
         pxi_try_note (scope, text);
+    scope = pxi_scope_is_of_cluster (scope) ? "cluster" : scope;
     bool is_wanted = strcmp (scope, "profile") == 0 || strcmp (scope, "cluster") == 0 ||
                      strcmp (scope, "results") == 0 || strcmp (scope, "tune") == 0;
     if (level == PX_LOG_WARNING && strcmp (scope, "journal") == 0)

@@ -24,6 +24,7 @@
 #include "base/number.h"
 #include "base/print.h"
 #include "device/range.h"
+#include "exec/notes.h"
 #include "wire/chain.h"
 
 #define LIMIT_NS (10 * PXI_SECOND) /* of a chunk of whose task little is known */
@@ -136,12 +137,13 @@ static pxi_bytes *chain_of (const pxi_agent *agent, const pxi_agent_device *devi
                           .file = file,
                           .message = message};
     place_of (text, file, sizeof file, &failure.line);
-    int length = snprintf (message, sizeof message, PXI_RANGE_NOT_ON_DEVICE "%s: %.*s",
+    int length = snprintf (message, sizeof message, "device code could not run on %s: %.*s",
                            device->info.name, length_of (text), text);
     char *last_line = strrchr (message, '\n');
     if (length >= (int)sizeof message && last_line)
         *last_line = '\0'; /* it is incomplete */
-    return pxi_chain_encode (&(pxi_chain){.failures = &failure, .n_failures = 1});
+    return pxi_chain_encode (&(pxi_chain){
+        .failures = &failure, .n_failures = 1, .has_device_fault = pxi_is_fault (code)});
 }
 
 static bool is_launch (const pxi_agent_run *run)

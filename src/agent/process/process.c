@@ -483,6 +483,7 @@ static pxi_notice describe_death (const pxi_process *process, const pxi_child_de
         snprintf (name, sizeof name, "%s.%s", process->module->name,
                   process->module->task_names[page->task]);
     }
+    died->has_bad_pointer = death->signal == SIGSEGV && !page->reserved;
     if (name[0] && page->reserved)
         describe_overflow (process, died->text);
     else if (!describe_limit (verdict, &process->limits, name, died->text, sizeof died->text))

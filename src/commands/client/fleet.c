@@ -170,12 +170,11 @@ static void take_log (void *context, px_log_level level, const char *scope, cons
         of->has_changed = true;
         wakeup_ring (NULL);
     }
-    if (level == PX_LOG_WARNING &&
-        (!strcmp (scope, "journal") || strstr (line, PXI_DIAGNOSIS_LATE)))
+    if (level == PX_LOG_WARNING && (!strcmp (scope, "journal") || !strcmp (scope, PXI_SLOW_SCOPE)))
         output_tell ("peer-run: %s\n", line);
     if (!strcmp (scope, PXI_UNREAD_SCOPE))
         output_tell ("peer-run: warning: %s\n", line);
-    if (level == PX_LOG_WARNING && !strcmp (scope, "cluster") && strstr (line, "is alone"))
+    if (!strcmp (scope, PXI_ALONE_SCOPE))
         output_tell ("peer-run: %s%s\n",
                      plan->not_here ? "" : "commands run locally until a peer answers: ", line);
 }

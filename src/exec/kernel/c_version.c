@@ -277,12 +277,12 @@ static bool are_same (const pxi_kernel_call *call, const pxi_kernel_result *devi
                                      : UINT64_MAX;
         if (element == UINT64_MAX)
             continue;
-        snprintf (why, PX_WHY_SIZE,
-                  PXI_RANGE_WRONG_ON_DEVICE
-                  "%u and the C implementation disagree on output argument %u of kernel '%s', at "
-                  "element %" PRIu64
-                  ": correct the code, or allow for rounding with the range's tolerance",
-                  number, i + 1, call->def->name, element);
+        snprintf (
+            why, PX_WHY_SIZE,
+            "device %u and the C implementation disagree on output argument %u of kernel '%s', at "
+            "element %" PRIu64
+            ": correct the code, or allow for rounding with the range's tolerance",
+            number, i + 1, call->def->name, element);
         return false;
     }
     return true;

@@ -72,6 +72,8 @@ void pxi_kernel_print (const pxi_kernel_call *call, const void *text, size_t siz
 /* Add a note to the job's outcome. `peer` NULL = this one. */
 void pxi_kernel_note (px_task *task, const px_range_def *def, const char *peer, px_err code,
                       const char *text);
+/* Add a warning (exec/notes.h) in the same way. */
+void pxi_kernel_warn (px_task *task, const px_range_def *def, const char *text);
 /* Warn if the compiler of another host has to find a header of the kernel by itself. */
 void pxi_kernel_ran_on (const pxi_kernel_call *call, pxi_who who);
 /* Fail with PX_ENOBODY. `refusal` is the last reason that a device has given, or empty. */

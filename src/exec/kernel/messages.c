@@ -4,6 +4,7 @@
 
 #include "exec/data.h"
 #include "exec/kernel/kernel.h"
+#include "exec/notes.h"
 #include "exec/run.h"
 
 void pxi_kernel_print (const pxi_kernel_call *call, const void *text, size_t size)
@@ -12,27 +13,39 @@ void pxi_kernel_print (const pxi_kernel_call *call, const void *text, size_t siz
         fwrite (text, 1, size, stdout);
 }
 
+static void add_note (px_task *task, const px_failure *note)
+{
+    pxi_pool *pool = task->fiber->pool;
+    pthread_mutex_lock (&pool->lock);
+    pxi_run_note (task->fiber->run, note);
+    task->fiber->run->has_device_fault |= pxi_is_fault (note->code);
+    pthread_mutex_unlock (&pool->lock);
+}
+
 void pxi_kernel_note (px_task *task, const px_range_def *def, const char *peer, px_err code,
                       const char *text)
 {
-    pxi_pool *pool = task->fiber->pool;
-    const px_failure note = {.code = code,
-                             .attempt = 1,
-                             .task = def->name,
-                             .peer = peer ? peer : pool->config.peer_name,
-                             .file = "",
-                             .message = text};
-    pthread_mutex_lock (&pool->lock);
-    pxi_run_note (task->fiber->run, &note);
-    pthread_mutex_unlock (&pool->lock);
+    add_note (task, &(px_failure){.code = code,
+                                  .attempt = 1,
+                                  .task = def->name,
+                                  .peer = peer ? peer : task->fiber->pool->config.peer_name,
+                                  .message = text});
+}
+
+void pxi_kernel_warn (px_task *task, const px_range_def *def, const char *text)
+{
+    add_note (task, &(px_failure){.code = PX_ESTATE,
+                                  .task = def->name,
+                                  .peer = task->fiber->pool->config.peer_name,
+                                  .message = text});
 }
 
 void pxi_kernel_ran_on (const pxi_kernel_call *call, pxi_who who)
 {
     if (call->source && who.device && who.peer != call->task->fiber->pool->config.peer_id &&
         pxi_kernel_source (call).flags & PXI_SOURCE_IS_COMPUTED)
-        pxi_kernel_note (
-            call->task, call->def, NULL, PX_ESTATE,
+        pxi_kernel_warn (
+            call->task, call->def,
             PXI_NOTE_WARNS
             "the kernel includes a header with -include, #include_next, #import or macros, so that "
             "header is not sent, and each host reads its own copy: name the file in a plain "

@@ -18,6 +18,7 @@
 #include "exec/branch.h"
 #include "exec/data.h"
 #include "exec/kernel/kernel.h"
+#include "exec/notes.h"
 #include "exec/range.h"
 
 enum {
@@ -341,7 +342,7 @@ px_err pxi_kernel_stage (const pxi_kernel_call *call, bool *has_written)
         return PX_ENOMEM;
     run->call = *call;
     if (call->def->run && atomic_load (&pool->has_stale_values))
-        pxi_kernel_note (call->task, call->def, NULL, PX_ESTATE,
+        pxi_kernel_warn (call->task, call->def,
                          PXI_NOTE_WARNS
                          "a PX_GLOBAL () variable has changed since the first launch, so the C "
                          "version runs only on this host: pass the value as an argument");

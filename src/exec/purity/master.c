@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/print.h"
+#include "exec/notes.h"
 #include "exec/pool.h"
 #include "exec/purity/record.h"
 #include "exec/run.h"
@@ -104,13 +105,8 @@ void pxi_purity_keep (pxi_pool *pool, const pxi_item *item, const px_failure *re
     of->is_kept = pool->purity->keeps_any = true;
     if (!pxi_purity_is_reference (pool, &pxi_item_run (item)->trail))
         return;
-    const size_t known = strncmp (refusal->message, PXI_DIFFERS, strlen (PXI_DIFFERS)) == 0
-                             ? strlen (PXI_DIFFERS)
-                             : 0;
     pxi_pool_name_task (pool, item, name);
-    pxi_format (message, sizeof message,
-                PXI_NOTE_WARNS "the task runs only on this host, because %s",
-                refusal->message + known);
+    pxi_format (message, sizeof message, PXI_DIFFERS_KEPT "%s", pxi_differs_reason (refusal));
     pxi_run_note (pxi_item_run (item), &(px_failure){.code = PX_EDIFFERS,
                                                      .task = name,
                                                      .peer = pool->config.peer_name,

@@ -10,6 +10,7 @@
 #include "base/number.h"
 #include "base/print.h"
 #include "exec/fiber.h"
+#include "exec/notes.h"
 #include "exec/pool.h"
 #include "exec/purity/record.h"
 #include "exec/talk.h"
@@ -380,7 +381,9 @@ static void replace_outcome (pxi_pool *pool, pxi_item *root)
                                 .attempt = run->attempt,
                                 .task = name,
                                 .peer = pool->config.peer_name,
-                                .message = run->refusal ? run->refusal : px_err_text (PX_EDIFFERS)};
+                                .message = run->refusal ? run->refusal
+                                                        : PXI_DIFFERS
+                                               "it uses something that differs there"};
     if (run->is_refused)
         pxi_failures_add (&root->failures, &failure, 0);
 }

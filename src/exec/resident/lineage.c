@@ -9,6 +9,7 @@
 
 #include "base/digest.h"
 #include "exec/away.h"
+#include "exec/notes.h"
 #include "exec/resident/state.h"
 
 enum {
@@ -208,7 +209,7 @@ static px_err apply_read (pxi_resident *all, pxi_operation *entry)
     const uint64_t sum =
         err == PX_OK && !entry->is_in_replicas ? pxi_checksum (to, size) : entry->sum;
     if (entry->has_run && sum != entry->sum)
-        pxi_kernel_note (all->task, all->def, NULL, PX_ESTATE,
+        pxi_kernel_warn (all->task, all->def,
                          PXI_NOTE_WARNS
                          "launches were repeated after a device had failed, and gave other values "
                          "than the program had read before: the devices round differently, or a "
