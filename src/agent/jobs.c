@@ -580,6 +580,7 @@ static pxi_bytes *refusal (pxi_agent *agent, const pxi_agent_executor *executor,
                            const pxi_action *action)
 {
     px_failure failure = {.code = (px_err)action->err,
+                          .attempt = 1,
                           .task = executor->module->name,
                           .peer = pxi_mail_name (agent, action->peer),
                           .file = "",

@@ -168,6 +168,7 @@ static pxi_bytes *append (pxi_bytes *bytes, const pxi_bytes *reason)
     if (pxi_chain_decode (bytes, &chain) == PX_OK && pxi_chain_decode (reason, &added) == PX_OK &&
         !mentions (&chain, added.failures)) {
         pxi_chain both = chain;
+        both.has_device_fault |= added.has_device_fault;
         both.failures = calloc (++both.n_failures, sizeof *both.failures);
         for (size_t i = 0; both.failures && i < both.n_failures; i++)
             both.failures[i] = i < chain.n_failures ? chain.failures[i] : added.failures[0];
