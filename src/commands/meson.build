@@ -50,9 +50,9 @@ commands_dispatch_src = files('cc/answers.c', 'cc/away.c', 'cc/dispatcher.c', 'c
   'cc/request.c', 'cc/streamed.c', 'cc/toolchain.c') + commands_coordinator_src
 
 px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/drain.c', 'worker/gate.c', 'worker/sampling.c',
-  'worker/copy/copy.c', 'worker/copy/fetch.c', 'worker/copy/host.c', 'worker/copy/links.c', 'worker/copy/observer.c',
+  'worker/copy/copy.c', 'worker/copy/fetch.c', 'worker/copy/host.c', 'worker/copy/observer.c',
   'worker/copy/calls.c', 'worker/copy/request.c',
-  'worker/copy/interpreters.c', 'worker/copy/restarts.c', 'worker/copy/rights.c', 'worker/copy/status.c', 'worker/copy/tracer.c',
+  'worker/copy/interpreters.c', 'worker/copy/restarts.c', 'worker/copy/scan.c', 'worker/copy/status.c', 'worker/copy/tracer.c',
   'worker/in_place.c', 'worker/mounts.c', 'worker/launch.c', 'worker/lead.c', 'worker/limits.c', 'worker/outflow.c', 'worker/publish.c',
   'worker/download.c', 'worker/reserve.c', 'worker/run.c', 'worker/server.c', 'worker/setup.c', 'worker/slots.c', 'worker/spooled.c',
   'worker/store.c', 'worker/survey.c', 'worker/suspend.c', 'worker/upload.c', 'worker/usage.c', 'worker/wait.c', 'worker/watch.c', 'worker/work.c',
@@ -64,11 +64,12 @@ px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/drain.c', '
   'worker/root/direct.c', 'worker/root/staging.c',
   'worker/root/caller.c', 'worker/root/lock_queue.c', 'worker/root/log_file.c', 'worker/root/storage.c',
   'worker/root/overlay.c', 'worker/misses.c',
-  'worker/copy/listings.c', 'worker/patterns.c',
+  'worker/log_writer.c', 'worker/patterns.c',
   'worker/model/appends.c', 'worker/model/catalog.c', 'worker/model/content.c', 'worker/model/groups.c',
   'worker/model/listing_set.c', 'worker/model/listings.c', 'worker/model/live.c', 'worker/model/locks.c',
   'worker/model/log.c', 'worker/model/model.c', 'worker/model/refresh.c', 'worker/model/reservations.c',
-  'worker/model/scratch.c', 'worker/model/tree.c', 'worker/model/xattrs.c')
+  'worker/model/copies.c', 'worker/model/links.c', 'worker/model/outcomes.c', 'worker/model/owners.c',
+  'worker/model/rights.c', 'worker/model/scratch.c', 'worker/model/tree.c', 'worker/model/xattrs.c')
 commands_migration_src = files('migration/archives.c', 'migration/migrate.c', 'migration/plans.c')
 
 # A host runs its own px_command.so in place of the submitter's if both were built from the same sources and headers.

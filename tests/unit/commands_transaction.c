@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/prng.h"
-#include "commands/worker/model/listing_set.h"
+#include "commands/worker/model/model.h"
 
 #define NEVER UINT64_MAX
 #define SECOND UINT64_C (1000000000)
@@ -15,7 +15,7 @@ static text records;
 
 static void end (void)
 {
-    transaction_clear_listings (&shown);
+    listing_set_clear (&shown);
     free (records.bytes);
     records = (text){0};
 }
@@ -42,13 +42,13 @@ static void list (const char *names, listing_use use)
     use.directory = "/d";
     use.home = use.home ? use.home : "/home";
     use.names = &listing;
-    transaction_note_listing (&shown, &use);
+    listing_set_note (&shown, &use);
     free (listing.bytes);
 }
 
 static bool claim (const char *leaf, uint64_t made_ns, bool is_directory)
 {
-    return transaction_claim (&shown, &(name_use){"/d", leaf, made_ns, is_directory, false}, false);
+    return listing_set_claim (&shown, &(name_use){"/d", leaf, made_ns, is_directory, false}, false);
 }
 
 /* Write the read set, and return the number of its records. */
@@ -57,7 +57,7 @@ static size_t conclude (uint64_t finished_ns, bool only_claims)
     size_t n = 0;
     record saw;
     records.size = 0;
-    transaction_add_listings (&shown, finished_ns, only_claims, &records);
+    listing_set_add_reads (&shown, finished_ns, only_claims, &records);
     cr_assert (!records.failed);
     for (record_reader from = records_of (records.bytes, records.size); record_next (&from, &saw);)
         n++;
@@ -91,7 +91,7 @@ Test (commands_transaction, only_one_plain_line_is_no_header)
                {"\xff\xfex\n", false}, {"\xfe\xffx\n", false}};
     for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
         const size_t size = strlen (all[i].bytes);
-        cr_expect_eq (transaction_first_line (all[i].bytes, size).size, all[i].is_entry ? size : 0,
+        cr_expect_eq (appends_first_line (all[i].bytes, size).size, all[i].is_entry ? size : 0,
                       "row %zu", i);
     }
 }
@@ -111,9 +111,9 @@ Test (commands_transaction, a_mode_gives_rights_and_may_be_special)
                {S_IFSOCK | 0100, X, R | W | X, true},
                {0, 0, R | W, false}};
     for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
-        cr_expect_eq (transaction_rights_of (all[i].mode, false), FILE_IS_OWNED | all[i].of_user);
-        cr_expect_eq (transaction_rights_of (all[i].mode, true), FILE_IS_OWNED | all[i].of_root);
-        cr_expect_eq (transaction_is_special (all[i].mode), all[i].is_special, "row %zu", i);
+        cr_expect_eq (rights_of_mode (all[i].mode, false), FILE_IS_OWNED | all[i].of_user);
+        cr_expect_eq (rights_of_mode (all[i].mode, true), FILE_IS_OWNED | all[i].of_root);
+        cr_expect_eq (tree_is_special (all[i].mode), all[i].is_special, "row %zu", i);
     }
 }
 
@@ -147,13 +147,13 @@ Test (commands_transaction, a_listing_binds_after_a_lock_or_a_finished_write)
 Test (commands_transaction, own_names_and_those_outside_the_patterns_do_not_count)
 {
     list ("part1", (listing_use){.now_ns = 5, .patterns = "/part*/"});
-    transaction_note_own (&shown, "/d", "part2");
+    listing_set_note_own (&shown, "/d", "part2");
     conclude (1, false);
     cr_expect (holds ("part1 part2 other") && !holds ("part1 part3"));
-    cr_expect_str_eq (transaction_find_patterns (&shown, "/d")->bytes, "/part*/");
+    cr_expect_str_eq (listing_set_find_patterns (&shown, "/d")->bytes, "/part*/");
     list ("part1", (listing_use){.home = "/d", .now_ns = 6, .may_be_import = true});
-    cr_expect (strstr (transaction_find_patterns (&shown, "/d")->bytes, LISTING_ALL));
-    transaction_forget_listings (&shown, "/d");
+    cr_expect (strstr (listing_set_find_patterns (&shown, "/d")->bytes, LISTING_ALL));
+    listing_set_forget (&shown, "/d");
     cr_expect_eq (conclude (1, false), 0);
 }
 
@@ -177,7 +177,7 @@ Test (commands_transaction, weak_evidence_claims_only_the_next_name)
     };
     for (size_t i = 0; i < sizeof all / sizeof *all; i++, end ()) {
         list ("a.py run2", (listing_use){.now_ns = 5, .may_be_import = all[i].is_import});
-        cr_expect_eq (transaction_claim (&shown, &all[i].made, all[i].is_once),
+        cr_expect_eq (listing_set_claim (&shown, &all[i].made, all[i].is_once),
                       all[i].must_be_missing, "row %zu", i);
         cr_expect_eq (conclude (NEVER, false), 0, "row %zu", i);
     }
@@ -187,7 +187,7 @@ Test (commands_transaction, a_new_directory_claims_its_number)
 {
     list ("0/", (listing_use){.now_ns = 5});
     cr_expect (!claim ("1-a", 6, true));
-    transaction_note_own (&shown, "/d", "1-a");
+    listing_set_note_own (&shown, "/d", "1-a");
     conclude (NEVER, true);
     cr_expect (holds ("0/ 2/ 1-file") && !holds ("0/ 1-b/") && !holds ("0/ 1-a/"));
     cr_expect (!claim ("1-a", 6, true) && !claim ("2-a", 7, true));

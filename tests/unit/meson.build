@@ -87,7 +87,8 @@ units = {
   'commands-exports': {'sources': ['commands_commit.c', 'commands_exports.c', 'commands_grants.c', 'commands_lists.c', 'commands_leases.c',
       'commands_packs.c', 'commands_tree.c'],
     'needs': [commands_dep, base_dep], 'timeout': 60},
-  'commands-root': {'sources': ['commands_root.c', 'commands_patterns.c', 'commands_transaction.c'], 'timeout': 120,
+  'commands-root': {'sources': ['commands_root.c', 'commands_model.c', 'commands_logs.c', 'commands_patterns.c',
+      'commands_transaction.c'], 'timeout': 120,
     'needs': [declare_dependency(link_with: static_library('pxworker', objects: px_command.extract_objects(px_command_src))),
       commands_dep, peerexec_dep, base_dep, thread_dep, dl_dep]},
   'commands-crash': {'sources': ['commands_crash.c', 'commands_logs.c', 'commands_tree.c', 'intercept.c'],
@@ -144,7 +145,7 @@ python = find_program('python3')
 # ---- structure and documents ----
 # They read sources and objects. Sanitizers add symbols to objects.
 if get_option('b_sanitize') == 'none'
-  foreach name, depends : {'structure': [peerexec_shared, sim_lib, px_device] + shown_tools, 'documents': []}
+  foreach name, depends : {'structure': [peerexec_shared, sim_lib, px_command, px_device] + shown_tools, 'documents': []}
     test(name, python, protocol: 'tap', suite: ['unit', 'computing'], timeout: 120, depends: depends,
       args: [files(name + '.py'), meson.project_source_root(), meson.project_build_root()])
   endforeach

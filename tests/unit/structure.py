@@ -35,6 +35,11 @@ CORE_SYMBOLS = {'malloc', 'calloc', 'realloc', 'free', 'abort', 'qsort', 'bsearc
                 'strncmp', 'strchr', 'strspn', 'strcspn', 'snprintf', 'vsnprintf', '__assert_fail', '__stack_chk_fail',
                 '_GLOBAL_OFFSET_TABLE_',
                 '__divti3', '__udivti3'}  # the compiler's own division of 128 bits
+# The file model of commands may also compare strings and set errno, and use these parts of the project.
+MODEL_SYMBOLS = CORE_SYMBOLS | {'__errno_location', 'fnmatch', 'memmem', 'stpcpy', 'strchrnul', 'strcpy', 'strdup',
+                                'strrchr', 'strstr'}
+MODEL_FUNCTIONS = re.compile(r'(acl|listing|record|table|text)_\w+|block_(add|next)|file_state_(holds|key|of)'
+                             r'|path_parent|permissions_(chown|inherit|read)|pxi_(assert\w*|checksum|format)')
 FORTIFIED = re.compile(r'^__(\w+)_chk$')
 
 # Calls that a library must leave to its host: to print, exit, read or change its environment and signals.
@@ -276,6 +281,17 @@ def core_needs_only_memory_and_computing(project):
     for member, name, _ in symbols(core, '--undefined-only'):
         if name not in defined and plain(name) not in CORE_SYMBOLS and name not in CORE_SYMBOLS:
             yield 'core/%s needs %s' % (member[:-2], name)
+
+
+def the_file_model_needs_only_memory_and_computing(project):
+    objects = sorted(project.build.glob('tools/px_command.so.p/*_worker_model_*.c.o'))
+    if not objects and (project.build / 'tools/px_command.so').exists():
+        yield 'px_command.so has no objects of worker/model'
+    defined = {name for path in objects for name in run('nm', '--defined-only', str(path)).split()}
+    for path in objects:
+        for name in re.findall(r' U (\S+)', run('nm', '--undefined-only', str(path))):
+            if name not in defined and not {name, plain(name)} & MODEL_SYMBOLS and not MODEL_FUNCTIONS.fullmatch(name):
+                yield 'worker/model/%s needs %s' % (path.name.split('_model_')[1][:-2], name)
 
 
 def library_leaves_its_host_alone(project):
@@ -528,6 +544,7 @@ CHECKS = [
     changed_messages_have_a_new_version,
     lines_fit_and_nothing_is_left_to_do, comments_begin_with_a_noun_or_a_verb, files_open_with_what_they_decide,
     the_wall_clock_decides_nothing, tools_stay_in_the_locale_of_c, files_are_locked_by_one_function,
+    the_file_model_needs_only_memory_and_computing,
     core_needs_only_memory_and_computing, library_leaves_its_host_alone,
     static_thread_locals_have_one_model,
     library_has_no_mutable_globals, library_shows_what_px_api_marks,

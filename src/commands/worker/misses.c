@@ -218,7 +218,7 @@ static void tell_unlisted (const misses *of, const char *directory, const text *
                  FNM_EXTMATCH) == 0 ||
         !is_news (of, 'u', directory))
         return;
-    transaction_index_names (listing, &listed);
+    listing_set_index_names (listing, &listed);
     DIR *all = opendir (directory);
     bool is_told = false;
     for (const struct dirent *entry; (entry = pxi_folder_next (&all));) {

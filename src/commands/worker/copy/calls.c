@@ -259,7 +259,7 @@ static void use_opened (request *of, const struct call *call, uint64_t flags)
     const int fd = open (of->at, (int)flags | O_CLOEXEC);
     if (fd < 0) {
         if (errno != EACCES)
-            observer_fail (of->in);
+            model_fail (&of->in->files.model);
         of->error = EACCES;
         return;
     }
@@ -303,7 +303,7 @@ static void use_test (request *of, const struct call *call, uint32_t uses)
         !access || access & ~(R_OK | W_OK | X_OK))
         return;
     of->result = 0;
-    of->error = rights_allow (of->in, of->copy, &of->status, access) ? 0 : EACCES;
+    of->error = rights_allow (&of->in->files, of->copy, &of->status, access) ? 0 : EACCES;
 }
 
 /* `ls -l` asks each file for its security label and its ACL. That is no use of the user's attributes. */
@@ -328,12 +328,9 @@ static void use_lock (request *of, const struct call *call)
                    (is_whole ? !(action & LOCK_NB) : action == F_SETLKW || action == F_OFD_SETLKW);
     if ((type == F_RDLCK || type == F_WRLCK) &&
         request_find_open_copy (of, (int)of->asked.arguments[0]))
-        fetch_test_lock (of->in, of->copy,
-                         (lock_request){.type = (uint32_t)type, .is_whole = is_whole},
-                         of->may_wait);
-    /* A new file with data is the command's own output. */
-    of->in->has_locked |= type == F_WRLCK && of->copy && !of->copy->is_dropped &&
-                          (of->copy->put.mode || !of->status.st_size);
+        copies_note_lock (&of->in->files, of->copy, &of->status,
+                          (lock_request){.type = (uint32_t)type, .is_whole = is_whole},
+                          of->may_wait);
 }
 
 static void use_interpreters (request *of)
@@ -351,42 +348,25 @@ static void use_two (request *of, const struct call *call, uint64_t flags)
     const uint32_t moves = USE_READ | USE_MOVE | NO_FOLLOW;
     request_use_path (of, call->directory, call->path,
                       !links ? moves : USE_WRITE | (flags & AT_SYMLINK_FOLLOW ? 0 : NO_FOLLOW));
-    const item *source = of->copy && of->exists && !of->copy->is_dropped ? of->copy : NULL;
+    const item *source = of->copy && of->exists ? of->copy : NULL;
     const bool is_missing = of->copy && !of->exists && !of->error;
-    const uint64_t device = source ? rights_device (of->in, source) : 0;
     if (is_missing || of->error)
         return;
     request_use_path (of, n == 1 ? NONE : call->directory + n, call->path + n,
                       swaps            ? moves
                       : links || flags ? MAKES
                                        : USE_CREATE | REMOVES);
-    const uint64_t other = of->copy && !of->copy->is_dropped ? rights_device (of->in, of->copy) : 0;
-    if (device && other && device != other)
+    if (source && of->copy &&
+        rights_check_new_name (&of->in->files, source, of->copy, !links && !of->error))
         of->error = EXDEV;
-    /* A file that is moved into a cache would be lost. */
-    if (source && of->copy && !of->error && !links && of->copy->is_dropped && source->put.mode)
-        copy_abort (of->in, ABORT_UNSUPPORTED, table_key (source));
 }
 
-/* All copies belong to this host's user. A chown () to that user preserves the ownership of another copy. */
 static void use_owner (request *of, const struct call *call, uint32_t uses)
 {
-    char key[FILE_KEY_SIZE];
-    copy_tree *in = of->in;
-    const place_process *user = &in->plan.place->from;
     const uint32_t group = (uint32_t)of->asked.arguments[(call->path == NONE ? 0 : call->path) + 2];
-    if (!request_use_path (of, call->directory, call->path, uses) || !of->copy || !of->exists ||
-        group == UINT32_MAX)
-        return;
-    bool is_users = group == user->group;
-    for (uint64_t i = 0; i < pxi_min (user->n_groups, PLACE_GROUPS_MAX); i++)
-        is_users |= user->groups[i] == group;
-    const bool is_original = of->copy->put.mode && !of->copy->is_gone;
-    if (group == in->group ? is_original && of->copy->had.owner : is_users)
-        copy_abort (in, ABORT_OWNER, table_key (of->copy));
-    else if (!table_get (&in->chowned,
-                         file_state_key ((file_state[]){file_state_of (&of->status)}, key), 1))
-        observer_fail (in);
+    if (request_use_path (of, call->directory, call->path, uses) && of->copy && of->exists &&
+        group != UINT32_MAX)
+        owners_note_chown (&of->in->files, of->copy, &of->status, group);
 }
 
 static void use_address (request *of, const struct call *call)
@@ -480,7 +460,7 @@ void calls_examine (request *of)
     if (of->asked.architecture != ARCHITECTURE || of->asked.call >> 30 == 1 /* x32 */ ||
         (call ? call->kind == REFUSED : of->in->plan.may_retry))
         copy_abort (of->in, ABORT_UNOBSERVABLE, "/");
-    if (*of->in->aborted || !call || call->kind == ABSENT)
+    if (copy_is_aborted (of->in) || !call || call->kind == ABSENT)
         of->error = ENOSYS;
     else
         use_call (of, call);

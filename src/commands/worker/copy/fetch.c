@@ -24,6 +24,7 @@
 #include "base/print.h"
 #include "commands/worker/copy/state.h"
 #include "commands/worker/download.h"
+#include "commands/worker/patterns.h"
 
 enum {
     KEPT_MAX = 256 << 20, /* bytes that a persistent worker fetches between two evictions */
@@ -36,33 +37,9 @@ enum {
 
 /* ---- facts ------------------------------------------------------------------------------------ */
 
-/* The first fact about a path holds, since the newest snapshot comes first. */
-static bool learn (copy_tree *in, const record *told)
-{
-    if (told->kind < RECORD_FILE || told->kind > RECORD_OFFERED)
-        return true;
-    fact *of = table_get (&in->facts, told->path, sizeof *of);
-    if (!of)
-        return false;
-    if (told->kind == RECORD_LISTING && !of->listing.bytes) {
-        text_add (&of->listing, told->size ? told->bytes : "", told->size);
-        return !of->listing.failed && transaction_index_names (&of->listing, &of->names);
-    }
-    if (told->kind != RECORD_FILE || of->file.path)
-        return true;
-    of->bytes.size = 0;
-    text_add (&of->bytes, told->size ? told->bytes : "", told->size);
-    of->file = *told;
-    of->file.path = table_key (of);
-    of->file.bytes = of->bytes.bytes;
-    if (told->flags & FILE_IS_RESERVED) /* its command may never be committed */
-        of->file.state = (file_state){0};
-    return !of->bytes.failed;
-}
-
 static bool is_guessed (const copy_tree *in, const char *path)
 {
-    const item *known = table_find (&in->items, path);
+    const item *known = table_find (&in->files.items, path);
     const bool *is_guess = table_find (&in->absent, path);
     return (known && known->is_guess) || (is_guess && *is_guess);
 }
@@ -70,71 +47,51 @@ static bool is_guessed (const copy_tree *in, const char *path)
 /* A host that can ask takes from snapshots only what the submitter keeps up to date in them. */
 bool fetch_learn (copy_tree *in, const record *told)
 {
-    fact *of = table_get (&in->facts, told->path, sizeof *of);
-    if (!of)
-        return false;
+    const fact *known = table_find (&in->files.model.facts, told->path);
+    const bool is_known = known && known->is_known;
     if (told->kind == RECORD_CONTENT || told->kind == RECORD_OFFERED) {
-        if (of->file.path && !of->content.path && file_state_holds (&of->file.state, &told->state))
-            of->content = *told;
-        return true;
+        if (!is_known || !file_state_holds (&known->state, &told->state))
+            return true;
+        parcel *sent = table_get (&in->parcels, told->path, sizeof *sent);
+        if (sent && !sent->content.path)
+            sent->content = *told;
+        return sent != NULL;
     }
     const bool is_file = told->kind == RECORD_FILE;
-    of->is_named |= is_file && told->flags & FILE_IS_NAMED;
-    in->is_outdated |= is_file && !of->file.path && is_guessed (in, told->path) &&
+    in->is_outdated |= is_file && !is_known && is_guessed (in, told->path) &&
                        (told->state.mode || told->flags & FILE_IS_HIDDEN);
     const bool is_current =
         is_file && told->state.mode && (!in->is_persistent || told->flags & FILE_IS_CACHE);
-    return (in->plan.ask && !is_current) || learn (in, told);
+    if (!in->plan.ask || is_current)
+        copies_learn (&in->files, told);
+    return !in->files.model.failure;
 }
 
-void fetch_forget (copy_tree *in)
-{
-    TABLE_EACH (fact, at, &in->facts) {
-        free (at->bytes.bytes);
-        free (at->listing.bytes);
-        table_clear (&at->names);
-    }
-    table_clear (&in->facts);
-}
-
-/* Send the requests, and free them. False: the command is aborted. */
-static bool ask (copy_tree *in, text *requests, const char *path, record_reader *reply)
-{
-    errno = ENOMEM;
-    if (requests->failed)
-        observer_fail (in);
-    else if (!*in->aborted && !in->plan.ask (in->plan.context, requests, reply))
-        copy_abort (in, ABORT_CHANGED, path);
-    free (requests->bytes);
-    return !*in->aborted;
-}
-
-static void ask_for_facts (copy_tree *in, text *requests, const char *path)
+/* Send the requests, free them, and learn the reply. */
+static void ask_for_facts (copy_tree *in, text *requests)
 {
     record_reader reply;
-    if (!ask (in, requests, path, &reply))
-        return;
-    for (record told; record_next (&reply, &told);) {
-        if (!learn (in, &told))
-            observer_fail (in);
-    }
+    const bool is_answered = model_ask (&in->files.model, requests, &reply);
+    free (requests->bytes);
+    for (record told; is_answered && record_next (&reply, &told);)
+        copies_learn (&in->files, &told);
 }
 
 static void ask_for (copy_tree *in, record_kind kind, const char *path)
 {
     text request = {0};
     record_add (&request, &(record){.kind = kind, .path = path});
-    ask_for_facts (in, &request, path);
+    ask_for_facts (in, &request);
 }
 
-const record *fetch_fact (copy_tree *in, const char *path)
+const fact *fetch_fact (copy_tree *in, const char *path)
 {
-    const fact *of = table_find (&in->facts, path);
-    if ((!of || !of->file.path) && in->plan.ask) {
+    const fact *of = table_find (&in->files.model.facts, path);
+    if ((!of || !of->is_known) && in->plan.ask) {
         ask_for (in, RECORD_WANT_FILE, path);
-        of = table_find (&in->facts, path);
+        of = table_find (&in->files.model.facts, path);
     }
-    return of && of->file.path ? &of->file : NULL;
+    return of && of->is_known ? of : NULL;
 }
 
 /* The command needs what was not sent. After a conflict, the submitter adds the path to the next snapshot. */
@@ -152,7 +109,7 @@ static void fill_by_asking (copy_tree *in, const item *of, int fd)
     const download from = {in->plan.task, in->plan.ask, in->plan.context, NULL};
     const uint32_t refusal = download_file (&from, table_key (of), &of->sent, fd, &error);
     if ((errno = error))
-        observer_fail (in);
+        model_fail (&in->files.model);
     else if (refusal)
         copy_abort (in, refusal == BLOCK_REFUSED ? ABORT_NOT_EXPORTED : ABORT_CHANGED,
                     table_key (of));
@@ -164,13 +121,13 @@ static void fill_from_snapshot (copy_tree *in, const record *content, const char
     int source = -1;
     if (content->kind == RECORD_CONTENT) {
         if (!pxi_file_write (fd, content->bytes, content->size))
-            observer_fail (in);
+            model_fail (&in->files.model);
         return;
     }
     memcpy (&offered, content->bytes, sizeof offered);
     px_err err = px_task_fetch (in->plan.task, &offered, &source, NULL);
     if (err == PX_EFULL || (err == PX_OK && !pxi_file_copy (source, 0, PXI_FILE_REST, fd)))
-        observer_fail (in);
+        model_fail (&in->files.model);
     else if (err != PX_OK)
         copy_abort (in, ABORT_CHANGED, path);
     pxi_descriptor_close (source);
@@ -189,7 +146,7 @@ static void sum_blocks (copy_tree *in, item *of, int fd)
         text_add (&of->sums, (const char *)&sum, sizeof sum);
     }
     if (!block || of->sums.failed)
-        observer_fail (in);
+        model_fail (&in->files.model);
     free (block);
 }
 
@@ -199,7 +156,7 @@ static void fill (copy_tree *in, item *of)
     char full[FULL_SIZE];
     struct stat before;
     const char *path = table_key (of);
-    const fact *known = table_find (&in->facts, path);
+    const parcel *known = table_find (&in->parcels, path);
     const bool is_sent =
         known && known->content.path && file_state_holds (&known->content.state, &of->sent);
     if (!of->is_sparse || lstat (copy_full_path (in, path, full), &before) != 0)
@@ -219,7 +176,7 @@ static void fill (copy_tree *in, item *of)
     const bool is_done = fd >= 0 && fchmod (fd, mode) == 0 &&
                          futimens (fd, (struct timespec[]){before.st_atim, before.st_mtim}) == 0;
     if (!pxi_file_close (fd, is_done))
-        observer_fail (in);
+        model_fail (&in->files.model);
     if (mode & 0111) { /* wait for children that have inherited the descriptor */
         pthread_rwlock_wrlock (&copy_starts);
         pthread_rwlock_unlock (&copy_starts);
@@ -232,11 +189,20 @@ static void fill (copy_tree *in, item *of)
 
 /* ---- names ------------------------------------------------------------------------------------ */
 
-static void put (copy_tree *in, item *of, const record *file)
+/* Abort because of errno. The host is not at fault if the command has made the directory read-only. */
+static void fail_to_put (copy_tree *in, const item *of)
+{
+    if (errno == EACCES)
+        copy_abort (in, ABORT_UNSUPPORTED, table_key (of));
+    else
+        model_fail (&in->files.model);
+}
+
+static void put (copy_tree *in, item *of, const fact *file)
 {
     const bool is_regular = S_ISREG (file->state.mode);
-    if (!copy_put (in, file, is_regular ? file : NULL, -1))
-        observer_fail (in);
+    if (!copy_put (in, table_key (of), file, is_regular ? &(record){0} : NULL, -1))
+        fail_to_put (in, of);
     of->is_sparse = is_regular && file->state.size;
     of->has_rights = true;
 }
@@ -250,7 +216,7 @@ static bool substitute (copy_tree *in, item *of, bool is_missing)
     const int64_t parents_ns = copy_begin_naming (in, table_key (of));
     unlink (copy_full_path (in, table_key (of), full));
     if (symlink (found, full) != 0) {
-        observer_fail (in);
+        model_fail (&in->files.model);
         return true;
     }
     copy_end_naming (in, table_key (of), parents_ns, 0);
@@ -261,10 +227,10 @@ static bool substitute (copy_tree *in, item *of, bool is_missing)
 }
 
 /* A file that a persistent worker keeps open for writing must keep its inode. */
-static void renew_open (copy_tree *in, item *of, const record *file, const char *full)
+static void renew_open (copy_tree *in, item *of, const fact *file, const char *full)
 {
     if (truncate (full, 0) != 0 || truncate (full, (off_t)file->state.size) != 0) {
-        observer_fail (in);
+        model_fail (&in->files.model);
         return;
     }
     of->sent = file->state;
@@ -278,11 +244,11 @@ static void renew_open (copy_tree *in, item *of, const record *file, const char 
 }
 
 /* Make the copy match a fact. */
-static void apply (copy_tree *in, item *of, const record *file)
+static void apply (copy_tree *in, item *of, const fact *file)
 {
     char full[FULL_SIZE];
     const file_state *state = &file->state;
-    copy_full_path (in, file->path, full);
+    copy_full_path (in, table_key (of), full);
     const bool is_older = !in->plan.ask && state->mode && state->ctime_ns < of->sent.ctime_ns;
     if (of->put.mode && !of->is_stub &&
         (file_state_holds (&of->sent, state) || is_older ||
@@ -294,16 +260,16 @@ static void apply (copy_tree *in, item *of, const record *file)
         return;
     }
     if (of->put.mode) {
-        const int64_t parents_ns = copy_begin_naming (in, file->path);
+        const int64_t parents_ns = copy_begin_naming (in, table_key (of));
         if (remove (full) != 0) {
-            copy_abort (in, ABORT_CHANGED, file->path);
+            copy_abort (in, ABORT_CHANGED, table_key (of));
             return;
         }
-        copy_end_naming (in, file->path, parents_ns, S_ISDIR (of->put.mode) ? -1 : 0);
+        copy_end_naming (in, table_key (of), parents_ns, S_ISDIR (of->put.mode) ? -1 : 0);
     }
     of->put = of->sent = (file_state){0};
     of->is_sparse = of->has_rights = false;
-    of->is_stub = file->flags & FILE_IS_HIDDEN || transaction_is_special (state->mode);
+    of->is_stub = file->flags & FILE_IS_HIDDEN || tree_is_special (state->mode);
     if (state->mode && !of->is_stub)
         put (in, of, file);
 }
@@ -319,15 +285,15 @@ static void check (copy_tree *in, item *of, const item *parent)
     if (!of->put.mode && vroot_is_hosts_software (in->plan.place, path) &&
         substitute (in, of, false))
         return;
-    const record *file = is_new ? NULL : fetch_fact (in, path);
-    const fact *above =
-        is_new || file || !parent ? NULL : table_find (&in->facts, table_key (parent));
+    const fact *file = is_new ? NULL : fetch_fact (in, path);
+    fact *above =
+        is_new || file || !parent ? NULL : table_find (&in->files.model.facts, table_key (parent));
     above = above && above->listing.bytes ? above : NULL;
     if (file) {
         apply (in, of, file);
     } else if (!of->put.mode) {
         of->flags = parent ? parent->flags & FILE_IS_UNVALIDATED : 0;
-        of->is_stub = above && table_find (&above->names, name);
+        of->is_stub = above && !catalog_is_unlisted (above, name);
     }
     of->is_settled = !is_new; /* which makes it a part of the read set */
     of->is_guess = !is_new && !file && !above && !of->put.mode && !is_bytecode;
@@ -337,11 +303,11 @@ static void check (copy_tree *in, item *of, const item *parent)
 /* A command that waits for a file would never see it. */
 static void check_again (copy_tree *in, item *of)
 {
-    fact *known = table_find (&in->facts, table_key (of));
+    fact *known = table_find (&in->files.model.facts, table_key (of));
     of->checked_ns = pxi_clock_ns ();
     if (known)
-        known->file.path = NULL;
-    const record *file = fetch_fact (in, table_key (of));
+        known->is_known = false;
+    const fact *file = fetch_fact (in, table_key (of));
     if (file && file->state.mode)
         copy_abort (in, ABORT_CHANGED, table_key (of));
 }
@@ -349,24 +315,24 @@ static void check_again (copy_tree *in, item *of)
 /* Return the item of a path, after those of its directories. NULL: the command is aborted. */
 static item *find (copy_tree *in, const char *path)
 {
-    item *of = table_find (&in->items, path);
+    item *of = table_find (&in->files.items, path);
     if (of && of->checked_ns)
         return of;
     char *above = strndup (path, (size_t)(strrchr (path, '/') - path));
     const item *parent = above && *above ? find (in, above) : NULL;
-    if (above && !*in->aborted && (of = table_get (&in->items, path, sizeof *of)))
+    if (above && !copy_is_aborted (in) && (of = table_get (&in->files.items, path, sizeof *of)))
         check (in, of, parent);
     else
-        observer_fail (in);
+        model_fail (&in->files.model);
     free (above);
-    return *in->aborted ? NULL : of;
+    return copy_is_aborted (in) ? NULL : of;
 }
 
 /* The command uses a name whose file the submitter has not sent. */
 static void refuse (copy_tree *in, item *of)
 {
     const char *path = table_key (of);
-    const record *file = fetch_fact (in, path);
+    const fact *file = fetch_fact (in, path);
     if (!file)
         abort_unsent (in, path, true);
     else if (substitute (in, of, false))
@@ -383,15 +349,9 @@ item *fetch_name (copy_tree *in, const char *path, uint32_t uses)
     item *of = find (in, path);
     if (!of)
         return NULL;
-    in->is_used = true;
     in->has_spooled |= is_within (path, in->plan.place->spool);
     const file_state now = copy_state_of (copy_full_path (in, path, full));
-    if (!now.mode)
-        of->listing.missed_ns = pxi_clock_ns ();
-    if (of->put.mode && now.inode != of->put.inode) {
-        of->is_gone = true;
-        of->is_sparse = false;
-    }
+    copies_note_state (&in->files, of, &now);
     const bool is_original = of->is_settled && !of->is_hosts && !of->is_gone;
     const bool is_missing = is_original && !now.mode && !(of->uses & USES_THAT_CHANGE);
     if (is_original && of->is_stub)
@@ -405,7 +365,7 @@ item *fetch_name (copy_tree *in, const char *path, uint32_t uses)
         check_again (in, of);
     if (S_ISLNK (of->put.mode) || (is_missing && !(uses & USE_CREATE)))
         of->uses |= USE_LOOK;
-    return *in->aborted ? NULL : of;
+    return copy_is_aborted (in) ? NULL : of;
 }
 
 /* ---- directories ------------------------------------------------------------------------------ */
@@ -422,7 +382,7 @@ static void put_stub (copy_tree *in, item *of, unsigned char type)
     const int64_t parents_ns = copy_begin_naming (in, table_key (of));
     const mode_t kind = type == DT_FIFO ? S_IFIFO : type == DT_SOCK ? S_IFSOCK : S_IFREG;
     if ((type == DT_DIR ? mkdir (full, 0700) : mknod (full, kind | 0600, 0)) != 0)
-        observer_fail (in);
+        fail_to_put (in, of);
     of->put = copy_state_of (full);
     copy_end_naming (in, table_key (of), parents_ns, type == DT_DIR);
     if (type == DT_CHR || type == DT_BLK)
@@ -435,7 +395,7 @@ static void check_known_names (copy_tree *in, const char *directory)
     char full[FULL_SIZE], path[PATH_MAX];
     DIR *all = in->is_persistent ? opendir (copy_full_path (in, directory, full)) : NULL;
     for (const struct dirent *entry; (entry = pxi_folder_next (&all));) {
-        if (join (directory, entry->d_name, path) && table_find (&in->items, path))
+        if (join (directory, entry->d_name, path) && table_find (&in->files.items, path))
             find (in, path);
     }
 }
@@ -450,7 +410,7 @@ static void complete (copy_tree *in, item *of)
         return;
     if (in->plan.ask && of->flags & FILE_READS)
         ask_for (in, RECORD_WANT_LISTING, directory);
-    const fact *known = table_find (&in->facts, directory);
+    const fact *known = table_find (&in->files.model.facts, directory);
     if (!known || !known->listing.bytes)
         return;
     EACH_NAME (name, &known->listing)
@@ -459,7 +419,7 @@ static void complete (copy_tree *in, item *of)
             record_add (&requests, &(record){RECORD_WANT_FILE, .path = path});
     }
     if (requests.size || requests.failed)
-        ask_for_facts (in, &requests, directory);
+        ask_for_facts (in, &requests);
     check_known_names (in, directory);
     EACH_NAME (name, &known->listing)
     {
@@ -477,12 +437,12 @@ static void move_entries (copy_tree *in, const item *directory)
     struct stat status;
     DIR *all = opendir (copy_full_path (in, table_key (directory), full));
     for (const struct dirent *entry; (entry = pxi_folder_next (&all));) {
-        if (!strcmp (entry->d_name, ".") || !strcmp (entry->d_name, "..") || *in->aborted)
+        if (!strcmp (entry->d_name, ".") || !strcmp (entry->d_name, "..") || copy_is_aborted (in))
             continue;
         item *below =
             join (table_key (directory), entry->d_name, path) ? fetch_name (in, path, 0) : NULL;
         if (below && lstat (copy_full_path (in, path, full), &status) == 0)
-            rights_check_move (in, below, &status);
+            rights_check_move (&in->files, below, &status);
         if (below)
             fetch_use (in, below, USE_MOVE);
     }
@@ -553,63 +513,42 @@ void fetch_use (copy_tree *in, item *of, uint32_t uses)
         errno == EACCES)
         uses = USE_LOOK; /* the call will fail */
     const bool is_original = of->put.mode && !of->is_gone && !of->is_hosts && !of->is_stub;
-    if (uses & USE_XATTRS && of->flags & FILE_HAS_XATTRS && !of->is_gone)
-        copy_abort (in, ABORT_UNSUPPORTED, table_key (of));
-    if (uses & USES_THAT_CHANGE && (of->is_hosts || of->is_stub) && !(uses & USE_LOOK))
-        copy_abort (in, ABORT_NOT_WRITABLE, table_key (of));
+    copies_check_use (&in->files, of, uses);
     if (is_original && S_ISDIR (of->put.mode))
         use_directory (in, of, uses);
     else if (is_original && S_ISREG (of->put.mode))
         use_file (in, of, uses);
     else if (uses & USE_MOVE && !of->is_hosts)
         move_entries (in, of);
-    /* The command sees only its own data in a file that it has overwritten. */
-    if ((of->uses | uses) & USE_OVERWRITE && !S_ISDIR (of->put.mode))
-        uses &= ~(uint32_t)(USE_LOOK | USE_READ | USE_WRITE);
-    of->uses |= uses;
-    of->original_uses |= is_original ? uses : 0;
-    in->is_changed |= (uses & USES_THAT_CHANGE) != 0;
-    if (uses & USES_THAT_CHANGE)
-        listings_note_change (in, of);
+    copies_note_use (&in->files, of, uses);
 }
-
-/* The submitter takes no lock for a copy, so a change that another holder makes later is a conflict. A command that
- * would wait for the lock may simply run again. */
-void fetch_test_lock (copy_tree *in, item *of, lock_request wanted, bool waits)
-{
-    text requests = {0};
-    record_reader reply;
-    const uint32_t kind = 1U << (2 * (wanted.type == F_WRLCK) + wanted.is_whole);
-    const lock_request release = {.type = F_UNLCK, .is_whole = wanted.is_whole};
-    if (!in->plan.ask || of->is_dropped || of->tested_locks & kind || !of->sent.ctime_ns)
-        return;
-    of->tested_locks |= kind;
-    wanted.is_test = !wanted.is_whole; /* flock () has no test */
-    record request = {RECORD_LOCK, 0, 0, of->sent, table_key (of), &wanted, sizeof wanted};
-    record_add (&requests, &request);
-    request.flags = LOCK_RELEASES;
-    request.bytes = &release;
-    record_add (&requests, &request);
-    if (!ask (in, &requests, table_key (of), &reply))
-        return;
-    for (record told; record_next (&reply, &told);) {
-        if (told.kind == RECORD_LOCK && told.offset != LOCK_IS_GRANTED &&
-            told.offset != LOCK_IS_IMPOSSIBLE)
-            copy_abort (in, told.offset == LOCK_IS_BUSY && !waits ? ABORT_LOCK : ABORT_CHANGED,
-                        table_key (of));
-    }
-}
-
-/* ---- the next transaction --------------------------------------------------------------------- */
 
 /* A read lease is refused while a descriptor or a mapping can write to the file. */
-bool fetch_has_writer (const char *full)
+static bool has_writer (const char *full)
 {
     const int fd = open (full, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
     const bool has = fd >= 0 && fcntl (fd, F_SETLEASE, F_RDLCK) != 0;
     pxi_descriptor_close (fd);
     return has;
 }
+
+/* A new directory is judged at the end, since the command may fill it later. */
+static bool is_finished (const copy_model *files, const item *changed)
+{
+    char full[FULL_SIZE];
+    const copy_tree *in = tree_of_model (&files->model);
+    const mode_t mode = copy_state_of (copy_full_path (in, table_key (changed), full)).mode;
+    if (!mode)
+        return changed->put.mode != 0;
+    return S_ISREG (mode) ? !has_writer (full) : !changed->put.mode && !S_ISDIR (mode);
+}
+
+void fetch_note_listing (copy_tree *in, item *directory, pid_t caller)
+{
+    copies_note_listing (&in->files, directory, caller, patterns_is_python (caller), is_finished);
+}
+
+/* ---- the next transaction --------------------------------------------------------------------- */
 
 /* Move the modification time back, so that a write in the same tick of the clock still shows. */
 static void watch_writer (item *of, const char *full)
@@ -622,78 +561,45 @@ static void watch_writer (item *of, const char *full)
     }
 }
 
-static void rebase_item (copy_tree *in, item *of, bool evicts)
+/* A closed copy is removed to make room, if it may be outdated, or if the scan has had to make it readable. */
+static void rebase (copy_tree *in, item *of, bool evicts)
 {
     char full[FULL_SIZE];
-    const char *path = table_key (of);
-    const fact *written = table_find (&in->facts, path);
-    const bool is_changed = of->is_gone || !file_state_holds (&of->put, &of->now);
-    const bool is_idle = !of->uses;
-    if (is_changed) {
-        const bool is_copy = written && written->file.path && of->uses & ~(USE_APPEND | USE_CREATE);
-        of->has_rights &= !of->is_gone && of->put.mode == of->now.mode;
-        of->put = of->now;
-        of->sent = is_copy ? written->file.state : of->now;
-        of->sent.ctime_ns = is_copy ? of->sent.ctime_ns : 0; /* which no file has */
-        of->flags |= FILE_READS;
-        of->had = of->gets;
-        of->sums.size = 0;
-        of->is_dropped |= !of->is_wanted;
-        of->is_sparse &= !of->is_gone && of->now.mode;
-        of->is_guess = of->is_racy = false;
-    }
-    if (S_ISDIR (of->now.mode) && (is_changed || of->now.mtime_ns != of->put.mtime_ns)) {
-        of->sent.n_links += is_changed ? 0 : of->now.n_links - 2 - of->n_subdirectories;
-        of->n_subdirectories = of->now.n_links - 2;
-        of->put.mtime_ns = of->now.mtime_ns;
-        of->sent.ctime_ns = 0;
-    }
-    of->tested_locks = 0;
-    copy_full_path (in, path, full);
-    const bool is_open =
-        S_ISREG (of->put.mode) && of->uses & USES_OF_WRITERS && fetch_has_writer (full);
-    of->uses = is_open ? of->uses & USES_OF_WRITERS : of->is_guess ? of->uses & USE_LOOK : 0;
-    of->original_uses = is_open ? of->uses : 0;
-    of->linked_to = NULL;
-    memset (&of->listing, 0, sizeof of->listing);
+    copy_full_path (in, table_key (of), full);
+    const bool is_changed = item_is_changed (of);
+    const bool is_spare =
+        (evicts && !of->uses) || of->now.n_links > 1 || (of->now.mode && !(of->now.mode & S_IRUSR));
+    const bool is_open = S_ISREG (of->now.mode) && of->uses & USES_OF_WRITERS && has_writer (full);
+    copies_rebase (&in->files, of, is_open);
     if (is_open && is_changed)
         watch_writer (of, full);
     if (S_ISREG (of->put.mode) && !is_open && !of->is_dropped &&
-        ((evicts && is_idle) || (is_changed && of->is_sparse) || of->now.n_links > 1) &&
-        unlink (full) == 0)
+        (is_spare || (is_changed && of->is_sparse)) && unlink (full) == 0)
         of->put = of->sent = (file_state){0};
-    of->checked_ns = S_ISDIR (of->put.mode) && !is_changed ? of->checked_ns : 0;
-    of->now = (file_state){0};
-    of->is_gone = of->is_listed = of->is_wanted = of->is_regrouped = false;
-    in->is_changed |= is_open;
-    in->is_used |= of->uses != 0;
 }
 
 void copy_rebase (copy_tree *of, record_reader written)
 {
-    const bool evicts = of->n_fetched > KEPT_MAX, was_used = of->is_used;
+    const bool evicts = of->n_fetched > KEPT_MAX;
     table guesses = {0};
-    fetch_forget (of);
+    table_clear (&of->parcels);
     copy_unmap_all (of);
     table_clear (&of->warnings);
-    if (!was_used)
+    if (!of->files.is_used) {
+        catalog_clear (&of->files.model);
         return;
-    transaction_clear_listings (&of->shown);
-    of->last_changed = NULL;
-    for (record told; record_next (&written, &told);)
-        learn (of, &told);
-    of->is_used = of->is_changed = of->has_locked = false;
+    }
+    copies_take_commit (&of->files, written);
     of->n_fetched = evicts ? 0 : of->n_fetched;
-    TABLE_EACH (item, at, &of->items)
-        rebase_item (of, at, evicts);
+    TABLE_EACH (item, at, &of->files.items)
+        rebase (of, at, evicts);
+    catalog_clear (&of->files.model);
     /* The program may remember a wrong guess, so each later task depends on it. */
     TABLE_EACH (const bool, is_guess, &of->absent) {
         bool *kept = *is_guess ? table_get (&guesses, table_key (is_guess), 1) : NULL;
         if (kept)
-            of->is_used = *kept = true;
+            of->files.is_used = *kept = true;
     }
     table_clear (&of->absent);
     of->absent = guesses;
-    table_clear (&of->chowned);
-    fetch_forget (of);
 }

@@ -62,12 +62,12 @@ void host_warn (copy_tree *in, char kind, const char *path)
     if (in->warnings.n >= WARNINGS_MAX && !table_find (&in->warnings, key))
         pxi_format (key, sizeof key, "%c", COMMAND_WARNS_OF_MORE);
     table_get (&in->warnings, key, 1);
-    in->is_used = true;
+    in->files.is_used = true;
 }
 
 void copy_note_warnings (const copy_tree *of, text *note)
 {
-    if (!of || *of->aborted || !of->warnings.n)
+    if (!of || copy_is_aborted (of) || !of->warnings.n)
         return;
     if (!note->size)
         text_push (note, "");
@@ -85,7 +85,7 @@ void copy_note_warnings (const copy_tree *of, text *note)
 typedef enum presence { IS_MISSING, IS_UNKNOWN, IS_PRESENT } presence;
 
 /* Follow a path on the submitter. It becomes canonical, and `*file` its fact if it is present. */
-static presence look_up (copy_tree *in, char path[PATH_MAX], const record **file)
+static presence look_up (copy_tree *in, char path[PATH_MAX], const fact **file)
 {
     char target[FULL_SIZE], next[PATH_MAX];
     int n_links = 0;
@@ -115,16 +115,16 @@ static presence look_up (copy_tree *in, char path[PATH_MAX], const record **file
     return IS_UNKNOWN;
 }
 
-static presence look_at (copy_tree *in, const char *path, const record **file)
+static presence look_at (copy_tree *in, const char *path, const fact **file)
 {
     char canonical[PATH_MAX];
     return look_up (in, strcpy (canonical, path), file);
 }
 
-const record *host_expect_missing (copy_tree *in, const char *path)
+const fact *host_expect_missing (copy_tree *in, const char *path)
 {
     char canonical[PATH_MAX];
-    const record *file = NULL;
+    const fact *file = NULL;
     const presence found = look_up (in, strcpy (canonical, path), &file);
     if (found == IS_PRESENT)
         return file;
@@ -134,13 +134,13 @@ const record *host_expect_missing (copy_tree *in, const char *path)
     if (is_guess)
         *is_guess = found == IS_UNKNOWN;
     else
-        observer_fail (in);
-    in->is_used = true;
+        model_fail (&in->files.model);
+    in->files.is_used = true;
     return NULL;
 }
 
 /* Network file systems keep inode numbers and times. */
-static bool is_same_file (const record *file, const struct stat *status)
+static bool is_same_file (const fact *file, const struct stat *status)
 {
     const file_state here = file_state_of (status);
     return file->state.mode == here.mode && file->state.inode == here.inode &&
@@ -200,19 +200,19 @@ static void note_own (copy_tree *in, const char *path, own_name how)
 {
     own_name *made = table_get (&in->own, path, sizeof *made);
     if (!made) {
-        observer_fail (in);
+        model_fail (&in->files.model);
         return;
     }
     how.is_new |= made->is_new;
     *made = how;
-    in->is_used |= how.is_output;
+    in->files.is_used |= how.is_output;
 }
 
 /* Names in a temporary directory that are created exclusively, as by mktemp, are no outputs. */
 static void create (copy_tree *in, const char *path, uint32_t uses)
 {
     char entry[PATH_MAX], parent[PATH_MAX];
-    const record *file = NULL;
+    const fact *file = NULL;
     path_parent (path, parent);
     const bool is_temporary = find_temporary (in, path, entry) &&
                               (!strcmp (entry, path) || look_at (in, entry, &file) != IS_PRESENT);
@@ -237,14 +237,14 @@ static bool is_output (const struct stat *status, uint32_t uses)
 static bool has_new_copy (const copy_tree *in, const char *path)
 {
     char full[FULL_SIZE];
-    const item *copy = table_find (&in->items, path);
+    const item *copy = table_find (&in->files.items, path);
     return copy && copy->uses & USE_CREATE && !copy->is_dropped &&
            copy_state_of (copy_full_path (in, path, full)).mode;
 }
 
 bool host_lacks_file (copy_tree *in, const char *path)
 {
-    const record *file = NULL;
+    const fact *file = NULL;
     return !host_is_system (in, path) && !is_provided (in, path) && !host_is_own (in, path) &&
            (has_new_copy (in, path) ||
             (look_at (in, path, &file) == IS_PRESENT && S_ISREG (file->state.mode) &&
@@ -268,7 +268,7 @@ static void use_missing (copy_tree *in, const char *path, uint32_t uses)
 static void use_present (copy_tree *in, const char *path, const struct stat *status, uint32_t uses)
 {
     char entry[PATH_MAX];
-    const record *file = NULL;
+    const fact *file = NULL;
     const bool is_way =
         S_ISDIR (status->st_mode) && !(uses & (USE_LIST | USE_REMOVE | USE_MOVE | USE_SET));
     if (is_way && (!path[1] || is_within (in->root.path, path)))
@@ -281,7 +281,7 @@ static void use_present (copy_tree *in, const char *path, const struct stat *sta
     const presence found = look_at (in, path, &file);
     if (is_way && found == IS_PRESENT && S_ISDIR (file->state.mode))
         return;
-    const item *copy = table_find (&in->items, path);
+    const item *copy = table_find (&in->files.items, path);
     const bool changes = uses & USES_THAT_CHANGE && !is_way;
     const bool is_shared = found == IS_PRESENT && is_same_file (file, status);
     const bool is_split = is_shared && copy && copy->uses & USES_THAT_CHANGE;
@@ -333,7 +333,7 @@ void host_find_outputs (copy_tree *in)
 {
     char parent[PATH_MAX];
     struct stat above;
-    const record *file = NULL;
+    const fact *file = NULL;
     TABLE_EACH (own_name, at, &in->own) {
         const char *path = table_key (at);
         path_parent (path, parent);

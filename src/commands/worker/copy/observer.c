@@ -49,27 +49,9 @@ void copy_exit (int socket, int error)
 
 /* ---- the end of a command -------------------------------------------------------------------- */
 
-void copy_abort (copy_tree *of, abort_cause cause, const char *path)
-{
-    if (*of->aborted)
-        return;
-    of->cause = cause;
-    pxi_format (of->aborted, sizeof of->aborted, "%s", record_path_is_valid (path) ? path : "/");
-    of->is_used = true;
-    if (of->pid)
-        kill (-of->pid, SIGKILL);
-}
-
-void observer_fail (copy_tree *in)
-{
-    if (!*in->aborted)
-        in->error = errno ? errno : EIO;
-    copy_abort (in, ABORT_CHANGED, "/");
-}
-
 bool copy_has_processes (copy_tree *of)
 {
-    return of && !*of->aborted && root_has_processes (&of->pid, of->listener);
+    return of && !copy_is_aborted (of) && root_has_processes (&of->pid, of->listener);
 }
 
 /* ---- paused calls ------------------------------------------------------------------------------ */
@@ -106,8 +88,8 @@ void copy_serve (copy_tree *of, const struct pollfd *polled)
     if (ioctl (of->listener, PXI_SECCOMP_RECEIVE, &made.asked) != 0)
         return; /* the caller was interrupted */
     calls_examine (&made);
-    const bool waits =
-        made.may_wait && !*of->aborted && tracer_lets_wait (&of->tracer, (pid_t)made.asked.pid);
+    const bool waits = made.may_wait && !copy_is_aborted (of) &&
+                       tracer_lets_wait (&of->tracer, (pid_t)made.asked.pid);
     if (made.may_wait && !waits)
         made.error = RESTART_CALL;
     pxi_seccomp_answer answer = {.id = made.asked.id, .error = -made.error};
@@ -115,7 +97,7 @@ void copy_serve (copy_tree *of, const struct pollfd *polled)
         answer.flags = PXI_SECCOMP_CONTINUE;
     else if (!made.error)
         answer.value = made.result;
-    if (*of->aborted) /* it may have left the process group */
+    if (copy_is_aborted (of)) /* it may have left the process group */
         kill ((pid_t)made.asked.pid, SIGKILL);
     else if (!send_answer (of, &answer) && waits && !root_has_linux ("5.19"))
         copy_abort (of, ABORT_UNOBSERVABLE, "/"); /* the tracer may have left it interrupted */
@@ -198,7 +180,8 @@ pid_t copy_fork (copy_tree *in, int *socket, int *error)
 static int probe (void)
 {
     static const char path[] = "/";
-    copy_tree tree = {0};
+    copy_tree tree;
+    copy_init (&tree);
     request made = {.in = &tree};
     int socket, listener, error;
     const pid_t pid = fork_observed (&tree.tracer, &socket, &listener, &error);

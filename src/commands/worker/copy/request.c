@@ -101,7 +101,7 @@ static bool visit (request *of, uint32_t uses)
     const char *path = private_part (of);
     of->copy = path ? fetch_name (of->in, path, uses) : NULL;
     of->exists = lstat (*of->at ? of->at : "/", &of->status) == 0;
-    return !*of->in->aborted;
+    return !copy_is_aborted (of->in);
 }
 
 /* The way ends at a missing name. What the command was looking for is the whole path. */
@@ -138,7 +138,7 @@ static bool is_allowed (request *of, int error)
         of->error = of->error ? of->error : error;
         fetch_use (of->in, of->copy, USE_LOOK);
     }
-    return !error && !*of->in->aborted;
+    return !error && !copy_is_aborted (of->in);
 }
 
 /* Resolve `rest` from `at` on. False: there is nothing to judge, or the command is aborted. */
@@ -182,7 +182,7 @@ static bool resolve (request *of, uint32_t uses)
             }
             return false;
         } else if (of->copy &&
-                   !is_allowed (of, rights_check (of->in, of->copy, &of->status, X_OK))) {
+                   !is_allowed (of, rights_check (&of->in->files, of->copy, &of->status, X_OK))) {
             return false;
         }
     }
@@ -203,8 +203,16 @@ static int check_rights (const request *of, uint32_t uses)
     const bool is_checked =
         status && of->access &&
         (S_ISDIR (status->st_mode) ? !(of->access & W_OK) : !of->needs_directory);
-    const int error = is_checked ? rights_check (of->in, of->copy, status, of->access) : 0;
-    return error ? error : rights_check_change (of->in, of->copy, status, uses);
+    const int error = is_checked ? rights_check (&of->in->files, of->copy, status, of->access) : 0;
+    if (error)
+        return error;
+    char directory[PATH_MAX];
+    struct stat above;
+    const bool changes_names = uses & (status ? USE_REMOVE | USE_MOVE : USE_CREATE);
+    if (changes_names)
+        path_parent (of->at, directory);
+    const bool has_above = changes_names && lstat (directory, &above) == 0;
+    return rights_check_change (&of->in->files, of->copy, status, has_above ? &above : NULL, uses);
 }
 
 bool request_use_rest (request *of, int directory, uint32_t uses)
@@ -240,8 +248,8 @@ bool request_use_rest (request *of, int directory, uint32_t uses)
     else if (strcmp (of->at, of->in->root.path) && (!is_descriptor || uses & USE_LIST))
         host_use (of->in, *of->at ? of->at : "/", of->exists ? &of->status : NULL, uses);
     if (of->copy && of->copy->is_listed && uses & USE_LIST)
-        listings_note_use (of->in, of->copy, (pid_t)of->asked.pid);
-    return !*of->in->aborted;
+        fetch_note_listing (of->in, of->copy, (pid_t)of->asked.pid);
+    return !copy_is_aborted (of->in);
 }
 
 bool request_use_path (request *of, int directory, int path, uint32_t uses)
@@ -259,6 +267,6 @@ bool request_use_path (request *of, int directory, int path, uint32_t uses)
 bool request_find_open_copy (request *of, int fd)
 {
     const char *path = request_begin_at (of, fd) ? private_part (of) : NULL;
-    of->copy = path ? table_find (&of->in->items, path) : NULL;
-    return of->copy && lstat (of->at, &of->status) == 0 && item_is_original (of->copy, &of->status);
+    of->copy = path ? table_find (&of->in->files.items, path) : NULL;
+    return of->copy && lstat (of->at, &of->status) == 0;
 }

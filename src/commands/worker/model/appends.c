@@ -13,6 +13,9 @@
  * (refresh.c) if it precedes the command's writes: commands that start together under xargs can all find the file
  * empty. That would excuse a second header, too, which no user wants. So the look stays binding if what the command
  * writes first may be a header. */
+#include <string.h>
+
+#include "base/digest.h"
 #include "commands/worker/model/state.h"
 
 static fact *fact_before (const node *file)
@@ -99,6 +102,15 @@ void appends_note_removal (file_model *in, const node *removed)
 
 /* ---- emptiness -------------------------------------------------------------------------------- */
 
+/* A comment, a byte order mark and a line with further data may all be headers. */
+first_line appends_first_line (const char *bytes, size_t size)
+{
+    if (!size || size > FIRST_LINE_MAX || memchr (bytes, '\n', size) != bytes + size - 1 ||
+        strchr ("#\xfe\xff", *bytes) || !strncmp (bytes, "\xef\xbb\xbf", 3))
+        return (first_line){0};
+    return (first_line){size, pxi_checksum (bytes, size)};
+}
+
 /* The creation of the file itself hides nothing from other commands that append to it. */
 static bool can_settle (file_model *in, const node *file, fact *before)
 {
@@ -138,14 +150,29 @@ void appends_note_write (file_model *in, node *file, const char *bytes, size_t s
         show_size (in, file);
     if (!before || before->size_look != SIZE_IS_SETTLED || file->dirty != NOWHERE)
         return;
-    before->first_line = transaction_first_line (bytes, size);
+    before->first_line = appends_first_line (bytes, size);
     if (!before->first_line.size)
         before->size_look = SIZE_IS_BINDING;
 }
 
+/* A feeder of copies sees neither which lock guards which file, nor whether a program asks for its position. */
+bool appends_need_size (const file_model *in)
+{
+    return in->view.has_locked && in->plan.ask && !in->plan.is_once;
+}
+
+void appends_note_unseen (const file_model *in, fact *before, bool has_looked, first_line first)
+{
+    if (in->plan.is_once && !has_looked)
+        return;
+    before->saw |= SAW_EMPTINESS | (in->plan.ask && !in->plan.is_once ? SAW_SIZE : 0);
+    before->first_line = first;
+    before->size_look = first.size && !has_looked ? SIZE_IS_SETTLED : SIZE_IS_BINDING;
+}
+
 void appends_describe (const file_model *in, const fact *of, record *saw)
 {
-    if (!(saw->flags & SAW_EMPTINESS) || of->size_look != SIZE_IS_SETTLED || in->view.has_locked)
+    if (!(saw->flags & SAW_EMPTINESS) || of->size_look != SIZE_IS_SETTLED || appends_need_size (in))
         return;
     saw->bytes = &of->first_line;
     saw->size = sizeof of->first_line;

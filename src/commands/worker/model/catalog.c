@@ -92,7 +92,8 @@ static bool learn (file_model *in, const record *told)
         const size_t n_acls = in->acls.n;
         if (!permissions_read (&in->acls, told, &known->permissions))
             return false;
-        if (!n_acls && in->acls.n && in->feeder->caller_does (in, CALLER_IS_DENIED_ACL))
+        if (!n_acls && in->acls.n && in->caller &&
+            in->feeder->caller_does (in, CALLER_IS_DENIED_ACL))
             model_abort (in, ABORT_UNSUPPORTED, told->path);
     }
     bool has_bytes = told->kind == RECORD_FILE
@@ -208,10 +209,9 @@ static void fetch_name (file_model *in, fact *above, const char *path)
         above->view.siblings.checked_ns = in->feeder->now_ns ();
 }
 
-/* Return true if the listing of a directory is known, and lacks this name. */
-static bool is_unlisted (fact *directory, const char *leaf)
+bool catalog_is_unlisted (fact *directory, const char *leaf)
 {
-    if (!transaction_index_names (&directory->listing, &directory->listed)) {
+    if (!listing_set_index_names (&directory->listing, &directory->listed)) {
         table_clear (&directory->listed);
         return false;
     }
@@ -264,7 +264,7 @@ fact *catalog_find (file_model *in, const char *directory, const char *leaf, con
     bool must_ask =
         in->plan.ask && ((above->flags & FILE_IS_DISPOSABLE) || found->view.is_renewed ||
                          found->view.known.since || has_old_listing (in, above));
-    bool is_missing = !found->is_known && !must_ask && is_unlisted (above, leaf);
+    bool is_missing = !found->is_known && !must_ask && catalog_is_unlisted (above, leaf);
     if (strlen (path) >= PATH_MAX) {
         model_abort (in, ABORT_UNSUPPORTED, directory);
     } else if (!found->is_known && assumed && !is_missing) {

@@ -131,7 +131,7 @@ int groups_chown (file_model *in, node *file, bool sets_group)
     return tree_change (in, file, RECORD_SET, SET_GROUP);
 }
 
-static bool may_be_member (const place_process *user, uint32_t group)
+bool groups_may_be_member (const place_process *user, uint32_t group)
 {
     bool is_member = group == user->group || user->n_groups > PLACE_GROUPS_MAX;
     for (uint64_t i = 0; !is_member && i < user->n_groups; i++)
@@ -143,7 +143,7 @@ int groups_refuse_chown (file_model *in, const node *file, uint32_t user, uint32
 {
     const place_process *from = &in->plan.place->from;
     bool is_forbidden = (user != UINT32_MAX && user != from->host.user) ||
-                        (group != UINT32_MAX && !may_be_member (from, group) &&
+                        (group != UINT32_MAX && !groups_may_be_member (from, group) &&
                          !(file->permissions.owner & OWNER_NOT_MEMBER));
     return is_forbidden && from->host.user ? EPERM : model_abort_at (in, ABORT_OWNER, file, NULL);
 }

@@ -1,7 +1,7 @@
 /* Which directory listings must still hold at the commit. Validating all of them would restart every command that lists
  * a directory in which others write, so these rules make a listing binding only in two cases:
  *
- * - It follows a finished write or a lock, so it may decide which command is the last one (as in model/refresh.c).
+ * - It follows a finished write or a lock, so it may decide which command is the last one (as in refresh.c).
  *   A file that is still open, such as that of `> out`, is no finished write. Nor is a directory that is filled later.
  * - The command then *claims* a numbered name that the listing lacked, as when it takes the next run number. For a
  *   file, that name must still be missing. For a directory, so must all subdirectories with the same number.
@@ -16,34 +16,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/digest.h"
 #include "base/number.h"
+#include "commands/worker/model/state.h"
 
-#define POLLED_NS UINT64_C (1000000000)
-enum { POLLED_ROUNDS = 3, POLLED_LOOKS = 32 };
 enum { PATTERNS_BYTES_MAX = 4096 /* each name is compared with them */ };
-
-bool transaction_is_special (mode_t mode)
-{
-    return mode && !S_ISREG (mode) && !S_ISDIR (mode) && !S_ISLNK (mode);
-}
-
-uint32_t transaction_rights_of (mode_t mode, bool is_root)
-{
-    const bool executes = is_root ? S_ISDIR (mode) || (mode & 0111) : mode & S_IXUSR;
-    return FILE_IS_OWNED | (is_root || (mode & S_IRUSR) ? FILE_MAY_READ : 0) |
-           (is_root || (mode & S_IWUSR) ? FILE_MAY_WRITE : 0) | (executes ? FILE_MAY_EXECUTE : 0);
-}
-
-/* A comment, a byte order mark and a line with further data may all be headers. */
-first_line transaction_first_line (const char *bytes, size_t size)
-{
-    if (!size || size > FIRST_LINE_MAX || memchr (bytes, '\n', size) != bytes + size - 1 ||
-        strchr ("#\xfe\xff", *bytes) || !strncmp (bytes, "\xef\xbb\xbf", 3))
-        return (first_line){0};
-    return (first_line){size, pxi_checksum (bytes, size)};
-}
 
 /* ---- listings --------------------------------------------------------------------------------- */
 
@@ -109,11 +85,6 @@ static bool differ (const text *patterns, const text *one, const text *other)
            sums[0] != sums[1];
 }
 
-bool transaction_is_polling (uint32_t n_looks, uint32_t n_rounds, uint64_t age_ns)
-{
-    return n_looks >= POLLED_LOOKS || (n_rounds >= POLLED_ROUNDS && age_ns >= POLLED_NS);
-}
-
 /* Only repeating a pattern is polling. A shell does not tell which one a listing is for, so all get an equal share. */
 static bool is_polled (const shown *of, uint64_t now_ns)
 {
@@ -122,7 +93,7 @@ static bool is_polled (const shown *of, uint64_t now_ns)
          at = strchrnul (at, '/'))
         n_patterns++;
     const uint32_t n_rounds = 1 + (of->n_sights - 1) / pxi_max (n_patterns, 1);
-    return transaction_is_polling (n_rounds, n_rounds, now_ns - of->sights[FIRST].seen_ns);
+    return refresh_is_polling (n_rounds, n_rounds, now_ns - of->sights[FIRST].seen_ns);
 }
 
 static bool has_modules (const listing_use *use)
@@ -131,12 +102,12 @@ static bool has_modules (const listing_use *use)
            (use->names->size && memmem (use->names->bytes, use->names->size, ".py", sizeof ".py"));
 }
 
-bool transaction_is_import (const listing_use *use)
+bool listing_set_is_import (const listing_use *use)
 {
     return use->may_be_import && (!strcmp (use->directory, use->home) || has_modules (use));
 }
 
-void transaction_note_listing (listing_set *in, const listing_use *use)
+void listing_set_note (listing_set *in, const listing_use *use)
 {
     const char *patterns = use->patterns ? use->patterns : LISTING_ALL;
     shown *of = table_get (&in->directories, use->directory, sizeof *of);
@@ -148,7 +119,7 @@ void transaction_note_listing (listing_set *in, const listing_use *use)
     PXI_ASSERT (use->now_ns >= first->seen_ns);
     PXI_ASSERT (!of->n_sights == !first->seen_ns);
     add_patterns (&of->all_patterns, patterns);
-    if (transaction_is_import (use)) {
+    if (listing_set_is_import (use)) {
         /* A script in the start directory lists it once for its imports. */
         const bool is_home = !strcmp (use->directory, use->home);
         const int which = of->sights[FIRST_IMPORT].seen_ns ? LAST_IMPORT : FIRST_IMPORT;
@@ -174,13 +145,13 @@ void transaction_note_listing (listing_set *in, const listing_use *use)
     }
 }
 
-const text *transaction_find_patterns (const listing_set *in, const char *directory)
+const text *listing_set_find_patterns (const listing_set *in, const char *directory)
 {
     const shown *of = table_find (&in->directories, directory);
     return of ? &of->all_patterns : NULL;
 }
 
-void transaction_forget_listings (listing_set *in, const char *directory)
+void listing_set_forget (listing_set *in, const char *directory)
 {
     shown *of = table_find (&in->directories, directory);
     if (!of)
@@ -195,17 +166,17 @@ void transaction_forget_listings (listing_set *in, const char *directory)
     *of = (shown){0};
 }
 
-void transaction_clear_listings (listing_set *in)
+void listing_set_clear (listing_set *in)
 {
     TABLE_EACH (const shown, at, &in->directories)
-        transaction_forget_listings (in, table_key (at));
+        listing_set_forget (in, table_key (at));
     table_clear (&in->directories);
     in->has_failed = false;
 }
 
 /* ---- the read set ----------------------------------------------------------------------------- */
 
-bool transaction_index_names (const text *listing, table *index)
+bool listing_set_index_names (const text *listing, table *index)
 {
     size_t at = index->n ? listing->size : 0;
     while (at < listing->size && table_get (index, listing->bytes + at + 1, 0))
@@ -218,7 +189,7 @@ static bool precedes (const sight *seen, const name_use *use)
     return seen->seen_ns && seen->seen_ns <= use->made_ns;
 }
 
-bool transaction_claim (listing_set *in, const name_use *use, bool is_once)
+bool listing_set_claim (listing_set *in, const name_use *use, bool is_once)
 {
     shown *of = table_find (&in->directories, use->directory);
     const uint64_t number = listing_number (use->leaf);
@@ -228,8 +199,8 @@ bool transaction_claim (listing_set *in, const name_use *use, bool is_once)
                is_weak = is_import || is_once || use->is_log;
     sight *first = &of->sights[is_import ? FIRST_IMPORT : FIRST],
           *last = &of->sights[is_import ? LAST_IMPORT : LAST];
-    in->has_failed |= !transaction_index_names (&first->names, &first->index) ||
-                      !transaction_index_names (&last->names, &last->index);
+    in->has_failed |= !listing_set_index_names (&first->names, &first->index) ||
+                      !listing_set_index_names (&last->names, &last->index);
     if (!precedes (first, use) || table_find (&first->index, use->leaf) ||
         (is_weak && !listing_is_next (&first->index, use->leaf) &&
          !listing_is_next (&last->index, use->leaf)))
@@ -242,7 +213,7 @@ bool transaction_claim (listing_set *in, const name_use *use, bool is_once)
     return false;
 }
 
-void transaction_note_own (listing_set *in, const char *directory, const char *leaf)
+void listing_set_note_own (listing_set *in, const char *directory, const char *leaf)
 {
     shown *of = table_find (&in->directories, directory);
     if (of && !table_find (&of->claimed, leaf))
@@ -261,7 +232,7 @@ static void add_sight (const shown *of, int which, uint32_t flags, text *to)
 }
 
 /* The patterns of the first listing include the later ones, so a repetition needs no record of its own. */
-void transaction_add_listings (listing_set *in, uint64_t finished_ns, bool only_claims, text *to)
+void listing_set_add_reads (listing_set *in, uint64_t finished_ns, bool only_claims, text *to)
 {
     TABLE_EACH (shown, at, &in->directories) {
         const sight *added = NULL;

@@ -1,25 +1,16 @@
-/* The transaction rules that a virtual root and copy mode share. A mode reports how a command uses files, and these
- * rules decide what the commit validates. They do no I/O and read no clock. Times are monotonic, and never 0. */
+/* The listings that a command has seen, and which of them the commit validates. Times are monotonic, and never 0. */
 #ifndef PXI_COMMANDS_WORKER_MODEL_LISTING_SET_H
 #define PXI_COMMANDS_WORKER_MODEL_LISTING_SET_H
 
 #include "commands/protocol/records.h"
 
-/* Return true for a socket, FIFO or device, whose use aborts a command. */
-bool transaction_is_special (mode_t mode);
-/* Return FILE_IS_OWNED and the FILE_MAY_ flags of a file whose mode the command has chosen. */
-uint32_t transaction_rights_of (mode_t mode, bool is_root);
-/* Describe the first bytes that a command appends to an empty file. Size 0 = they may be a header. */
-first_line transaction_first_line (const char *bytes, size_t size);
-/* Return true if so many looks at a name, in so many rounds over this time, are polling. */
-bool transaction_is_polling (uint32_t n_looks, uint32_t n_rounds, uint64_t age_ns);
 /* Make the names of a listing the keys of a table, unless it has them. False: out of memory. */
-bool transaction_index_names (const text *listing, table *index);
+bool listing_set_index_names (const text *listing, table *index);
 
 /* The listings of one transaction, by the submitter's paths. Zeros = none. */
 typedef struct listing_set {
     table directories;
-    bool has_failed; /* out of memory, which fails the text of transaction_add_listings () */
+    bool has_failed; /* out of memory, which fails the text of listing_set_add_reads () */
 } listing_set;
 
 typedef struct listing_use {
@@ -34,13 +25,13 @@ typedef struct listing_use {
 } listing_use;
 
 /* Return true if a listing counts as Python's search for modules. */
-bool transaction_is_import (const listing_use *use);
-void transaction_note_listing (listing_set *in, const listing_use *use);
+bool listing_set_is_import (const listing_use *use);
+void listing_set_note (listing_set *in, const listing_use *use);
 /* Return the patterns of all listings of a directory; NULL = all names. */
-const text *transaction_find_patterns (const listing_set *in, const char *directory);
+const text *listing_set_find_patterns (const listing_set *in, const char *directory);
 /* Take the listings of one directory, or of all, out of the read set. */
-void transaction_forget_listings (listing_set *in, const char *directory);
-void transaction_clear_listings (listing_set *in);
+void listing_set_forget (listing_set *in, const char *directory);
+void listing_set_clear (listing_set *in);
 
 /* A name at or below which the command has changed something. */
 typedef struct name_use {
@@ -49,11 +40,11 @@ typedef struct name_use {
     bool is_directory, is_log; /* a log is a file that it only appends to */
 } name_use;
 
-/* Call these two before each transaction_add_listings (). The first returns true if the read set must have the name as
+/* Call these two before each listing_set_add_reads (). The first returns true if the read set must have the name as
  * missing. The second is for a name that the command has itself added or removed. */
-bool transaction_claim (listing_set *in, const name_use *use, bool is_once);
-void transaction_note_own (listing_set *in, const char *directory, const char *leaf);
+bool listing_set_claim (listing_set *in, const name_use *use, bool is_once);
+void listing_set_note_own (listing_set *in, const char *directory, const char *leaf);
 /* Add the listings that must hold. `finished_ns`: when the first write was finished; UINT64_MAX = never. */
-void transaction_add_listings (listing_set *in, uint64_t finished_ns, bool only_claims, text *to);
+void listing_set_add_reads (listing_set *in, uint64_t finished_ns, bool only_claims, text *to);
 
 #endif

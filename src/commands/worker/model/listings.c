@@ -21,14 +21,14 @@ static void show (file_model *in, node *directory, bool may_be_import)
     listing_use use = {directory->origin, in->plan.place->home, &known->listing,
                        in->feeder->now_ns (), .is_binding = in->view.has_locked};
     use.may_be_import = use.is_absolute = may_be_import;
-    const bool is_import = transaction_is_import (&use);
+    const bool is_import = listing_set_is_import (&use);
     if (is_import && !(directory->flags & FILE_TAKES_NEW))
         return;
     /* A pack may be older than a file that the command has waited for. */
     if (!is_import && in->referral.end && (directory->flags & FILE_IS_SOFTWARE))
         known->saw |= SAW_STRICT;
     use.patterns = is_import ? NULL : in->feeder->find_patterns ((pid_t)in->caller, &patterns);
-    transaction_note_listing (&in->shown, &use);
+    listing_set_note (&in->shown, &use);
     free (patterns.bytes);
 }
 
@@ -49,8 +49,9 @@ static void add_claims (file_model *in, node *changed, text *to)
     for (node *at = changed; at->parent; at = at->parent) {
         const name_use use = {at->parent->origin, at->leaf, at->made_ns, S_ISDIR (at->state.mode),
                               !S_ISDIR (at->state.mode) && at->only_appends};
-        if (use.directory && (use.is_directory || use.is_log || log_is_blind (at)) &&
-            transaction_claim (&in->shown, &use, in->plan.is_once) &&
+        if (use.directory &&
+            (use.is_directory || use.is_log || in->plan.has_copies || log_is_blind (at)) &&
+            listing_set_claim (&in->shown, &use, in->plan.is_once) &&
             tree_path (in, at, NULL, path))
             record_add (to, &(record){RECORD_SAW, .path = path});
     }
@@ -91,18 +92,20 @@ void listings_add_reads (file_model *in, bool is_heartbeat, text *to)
     }
     PXI_LIST_EACH_OF (const node, directory, in_model, &in->nodes) {
         TABLE_EACH (const dentry, at, &directory->names) {
-            if (at->is_changed && directory->origin)
-                transaction_note_own (&in->shown, directory->origin, table_key (at));
+            if (at->is_changed && !at->was_listed && directory->origin)
+                listing_set_note_own (&in->shown, directory->origin, table_key (at));
         }
     }
-    transaction_add_listings (&in->shown, finished_ns, is_heartbeat || in->plan.is_once, to);
+    listing_set_add_reads (&in->shown, finished_ns, is_heartbeat || in->plan.is_once, to);
 }
 
-/* A search for modules is not noted in a directory that takes no new names. */
+/* A virtual root does not note a search for modules in a directory that takes no new names. */
 void listings_add_fact (const file_model *in, const fact *of, text *to)
 {
-    const record saw = {RECORD_SAW_LISTING, of->saw & SAW_STRICT, .path = table_key (of)};
-    const bool is_narrow = !saw.flags && (of->flags & FILE_TAKES_NEW);
+    const bool is_exact = of->saw & SAW_STRICT;
+    const record saw = {RECORD_SAW_LISTING, is_exact || in->plan.has_old_listings ? SAW_STRICT : 0,
+                        .path = table_key (of)};
+    const bool is_narrow = !is_exact && (in->plan.has_copies || (of->flags & FILE_TAKES_NEW));
     listing_add_record (
-        to, saw, is_narrow ? transaction_find_patterns (&in->shown, saw.path) : NULL, &of->listing);
+        to, saw, is_narrow ? listing_set_find_patterns (&in->shown, saw.path) : NULL, &of->listing);
 }

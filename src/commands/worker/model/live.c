@@ -233,7 +233,7 @@ static void release_listing (file_model *in, fact *directory)
     if (!in->live.has_new_paths)
         return;
     directory->view.listed.checked_ns = 0;
-    transaction_forget_listings (&in->shown, table_key (directory));
+    listing_set_forget (&in->shown, table_key (directory));
 }
 
 /* Below a moved directory the submitter now has other files, so those facts are fetched again. */
@@ -251,7 +251,7 @@ static void release_facts (file_model *in, const selection *paths)
         refresh_pin (in, at);
         if (is_below || *moves) {
             catalog_forget (at);
-            transaction_forget_listings (&in->shown, path);
+            listing_set_forget (&in->shown, path);
         }
     }
 }

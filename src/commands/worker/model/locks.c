@@ -57,12 +57,12 @@ bool locks_may_guard (const file_model *in, const node *file)
     return false;
 }
 
-static void add_request (const node *file, const char *path, uint32_t flags,
+static void add_request (const file_state *file, const char *path, uint32_t flags,
                          const lock_request *asked, text *to)
 {
     record_add (to, &(record){.kind = RECORD_LOCK,
                               .flags = flags,
-                              .state = file->base,
+                              .state = *file,
                               .path = path,
                               .bytes = asked,
                               .size = sizeof *asked});
@@ -74,7 +74,7 @@ static void release_later (file_model *in, const holder *own, const lock_request
         return;
     if (!in->locks.released.size)
         in->locks.release_ns = in->feeder->now_ns () + (in->view.n_writes ? LINGER_NS : 0);
-    add_request (own->file, own->file->lock_path, LOCK_RELEASES, asked, &in->locks.released);
+    add_request (&own->file->base, own->file->lock_path, LOCK_RELEASES, asked, &in->locks.released);
 }
 
 /* Return true if a request only turns the owner's last lock into a shared one. */
@@ -95,7 +95,7 @@ static lock_outcome ask (file_model *in, node *file, const char *path, lock_requ
     in->locks.released = (text){0};
     in->locks.outcome = LOCK_IS_IMPOSSIBLE;
     in->must_settle = true;
-    add_request (file, path, 0, asked, &requests);
+    add_request (&file->base, path, 0, asked, &requests);
     in->view.locking = file;
     refresh_run (in, FILE_WRITES, &requests);
     refresh_tend (in);
@@ -112,6 +112,26 @@ void locks_learn (file_model *in, const record *told)
 {
     in->locks.outcome = (lock_outcome)pxi_min (told->offset, LOCK_IS_IMPOSSIBLE);
     memcpy (&in->locks.reply, told->bytes, sizeof in->locks.reply);
+}
+
+/* A command that would wait for the lock may simply run again. */
+void locks_probe (file_model *in, const char *path, const file_state *file, lock_request wanted,
+                  bool waits)
+{
+    text requests = {0};
+    record_reader reply;
+    wanted.is_test = !wanted.is_whole; /* flock () has no test */
+    add_request (file, path, 0, &wanted, &requests);
+    add_request (file, path, LOCK_RELEASES,
+                 &(lock_request){.type = F_UNLCK, .is_whole = wanted.is_whole}, &requests);
+    const bool is_answered = model_ask (in, &requests, &reply);
+    free (requests.bytes);
+    for (record told; is_answered && record_next (&reply, &told);) {
+        if (told.kind == RECORD_LOCK && told.offset != LOCK_IS_GRANTED &&
+            told.offset != LOCK_IS_IMPOSSIBLE)
+            model_abort (in, told.offset == LOCK_IS_BUSY && !waits ? ABORT_LOCK : ABORT_CHANGED,
+                         path);
+    }
 }
 
 /* ---- this host -------------------------------------------------------------------------------- */
@@ -267,7 +287,7 @@ void locks_abandon (file_model *in)
 {
     text request = {0};
     record_reader reply;
-    add_request (in->top, "/", LOCK_ABANDONS, &(lock_request){0}, &request);
+    add_request (&(file_state){0}, "/", LOCK_ABANDONS, &(lock_request){0}, &request);
     if (in->must_settle && !request.failed)
         in->plan.ask (in->plan.context, &request, &reply);
     free (request.bytes);

@@ -129,6 +129,7 @@ bool log_is_empty (const file_model *in)
 typedef struct writer {
     file_model *model;
     log_sink *sink;
+    bool has_closing; /* some node has `is_closing` */
 } writer;
 
 static void add (writer *by, const record *added)
@@ -202,6 +203,27 @@ static void add_group (writer *by, const node *of, const char *path)
                        owner ? (uint32_t)owner : by->model->plan.place->from.group, .path = path});
 }
 
+/* A directory stays searchable until the commit has set the times of its files. */
+static void add_directory_mode (writer *by, const change *step)
+{
+    step->node->is_closing = !(step->mode & S_IXUSR);
+    by->has_closing |= step->node->is_closing;
+    add (by,
+         &(record){RECORD_SET, SET_MODE, .state.mode = step->mode | S_IXUSR, .path = step->path});
+}
+
+static void close_directories (writer *by, node *of)
+{
+    char path[PATH_MAX];
+    TABLE_EACH (const dentry, at, &of->names) {
+        if (at->node && at->node->parent == of)
+            close_directories (by, at->node);
+    }
+    if (of->is_closing && tree_path (by->model, of, NULL, path))
+        add (by, &(record){RECORD_SET, SET_MODE, .state.mode = of->state.mode, .path = path});
+    of->is_closing = false;
+}
+
 static void add_change (writer *by, const change *step)
 {
     char path[PATH_MAX];
@@ -215,6 +237,8 @@ static void add_change (writer *by, const change *step)
         add_write (by, step);
     } else if (step->kind == RECORD_SET && step->flags == SET_GROUP) {
         add_group (by, step->node, step->path);
+    } else if (step->kind == RECORD_SET && step->flags == SET_MODE && S_ISDIR (step->mode)) {
+        add_directory_mode (by, step);
     } else if (step->kind != RECORD_SET || step->flags) {
         add (by, &(record){step->kind, step->flags, .state.mode = step->mode, .path = step->path,
                            .bytes = bytes, .size = bytes ? strlen (bytes) + 1 : 0});
@@ -324,7 +348,7 @@ static void add_changes (writer *by, bool only_selected)
 static void add_final (writer *by, node *of, char *const *returns)
 {
     char path[PATH_MAX];
-    bool is_special = of->is_new && transaction_is_special (of->state.mode);
+    bool is_special = of->is_new && tree_is_special (of->state.mode);
     bool is_sure = groups_are_sure (of) && !of->xattrs.size;
     if ((of->flags & FILE_IS_DISPOSABLE) || (!returns && !of->sets && !is_special && is_sure) ||
         !tree_path (by->model, of, NULL, path) || (returns && !log_matches (returns, path)))
@@ -355,7 +379,7 @@ void log_add_all (file_model *in, char *const *returns, log_sink *to)
 {
     PXI_ASSERT (!in->is_aborted);
     model_check (in);
-    writer by = {in, to};
+    writer by = {.model = in, .sink = to};
     const bool has_live = returns && in->plan.live && live_select (in) != LIVE_NONE;
     add_locks (in, &to->records);
     add_published (in, false, &to->records);
@@ -365,6 +389,8 @@ void log_add_all (file_model *in, char *const *returns, log_sink *to)
         add_changes (&by, has_live);
     PXI_LIST_EACH_OF (node, at, in_model, &in->nodes)
         add_final (&by, at, has_live && at->is_selected ? NULL : returns);
+    if (by.has_closing)
+        close_directories (&by, in->top);
 }
 
 /* The read set of an aborted command still shows what the next one should prefetch. */
@@ -379,7 +405,7 @@ void log_add_abort (file_model *in, text *to)
 /* A command must not publish a checkpoint of work that its commit would reject. */
 void log_add_live (file_model *in, log_sink *to)
 {
-    writer by = {in, to};
+    writer by = {.model = in, .sink = to};
     PXI_LIST_EACH_OF (node, at, in_model, &in->nodes) {
         if (at->is_selected)
             content_keep_if_unnamed (in, at);
@@ -393,4 +419,6 @@ void log_add_live (file_model *in, log_sink *to)
         if (at->is_selected)
             add_final (&by, at, NULL);
     }
+    if (by.has_closing)
+        close_directories (&by, in->top);
 }

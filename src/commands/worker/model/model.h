@@ -2,8 +2,9 @@
  * them, decides on aborts and locks, and writes the log that the submitter validates and commits.
  *
  * The model does no I/O and reads no clock. A *feeder* reports what the command does, and provides the rest through a
- * model_feeder. A virtual root reports each operation as it happens, with the functions of this header. Feeders may
- * read the structs, but the model keeps them consistent. One thread at a time.
+ * model_feeder. A virtual root reports each operation as it happens, with the functions of this header. Copy mode
+ * reports the uses of its copies and their final states (copies.h). Both lead to the same facts, nodes and changes,
+ * from which log.c writes the log. One thread at a time.
  *
  * An operation returns 0 or the errno of a local run. After an abort, no process of the command may see that errno. */
 #ifndef PXI_COMMANDS_WORKER_MODEL_MODEL_H
@@ -95,6 +96,7 @@ typedef struct fact {
     bool is_promised;             /* a directory that may be missing until a commit creates it */
     bool is_unsearchable;         /* a used directory has lost that permission, or become a link */
     node *file;                   /* that was made from it; NULL = none */
+    const text *copy_sums; /* if the command has used a copy, its checksums; otherwise NULL */
     fact_view view;
 } fact;
 
@@ -103,6 +105,7 @@ typedef struct dentry {
     node *node;         /* NULL = missing */
     fact *fact;         /* on which the entry still depends; NULL = none */
     bool is_changed;    /* the command made or removed it */
+    bool was_listed;    /* before that, so its change does not excuse it in the listing */
     bool is_disposable; /* that change stays on this host, also in later transactions */
     bool is_stale;      /* it is left from an earlier transaction */
     /* The number of a retired node for which the kernel may still have this name; 0 = none. */
@@ -153,6 +156,7 @@ struct node {
     table names;            /* of a directory */
     uint32_t sets;          /* the SET_ flags of its time, for the end of the log */
     bool is_new, is_needed; /* in this transaction; see log.c */
+    bool is_closing;        /* a directory whose mode is left for the end of the log */
     bool stays;             /* in the next transaction */
     bool is_retired;        /* no name leads to it, and it is freed when the kernel forgets it */
     bool is_of_host, is_code;
@@ -239,7 +243,10 @@ typedef struct model_feeder {
     /* Kill the command, after an abort. */
     void (*stop) (file_model *in);
 
-    /* The rest may be NULL in a feeder that reports no operations. */
+    /* Return the patterns of the caller's listing, as patterns_find () does. */
+    const char *(*find_patterns) (pid_t caller, text *room);
+
+    /* The rest is NULL in a feeder of copies. */
 
     /* Read a range of a file. The first `kept` bytes are the submitter's, and holes read as zeros. */
     int (*read) (file_model *in, node *file, char *to, size_t size, uint64_t offset);
@@ -258,8 +265,6 @@ typedef struct model_feeder {
     /* Return true if the name of the caller's executable matches an extended pattern of fnmatch (). */
     bool (*caller_is) (const file_model *in, const char *pattern);
     bool (*caller_does) (const file_model *in, caller_action action);
-    /* Return the patterns of the caller's listing, as patterns_find () does. */
-    const char *(*find_patterns) (pid_t caller, text *room);
 
     /* Return whether a path shows the host's own file, or lies above or below such a path. */
     host_part (*host_part) (const file_model *in, const char *path);
@@ -279,9 +284,11 @@ typedef struct model_plan {
      * submitter is lost. */
     bool (*ask) (void *context, const text *requests, record_reader *reply);
     void *context;
-    char *const *live;  /* patterns of absolute paths; NULL = none */
-    bool is_persistent; /* several transactions follow each other */
-    bool is_once;       /* the command cannot run again, so only real conflicts may count */
+    char *const *live;     /* patterns of absolute paths; NULL = none */
+    bool is_persistent;    /* several transactions follow each other */
+    bool is_once;          /* the command cannot run again, so only real conflicts may count */
+    bool has_copies;       /* it works on copies, which show no later change on the submitter */
+    bool has_old_listings; /* they come from a snapshot that may be older than the command */
 } model_plan;
 
 struct file_model {
@@ -344,6 +351,10 @@ void model_check (const file_model *in);
 
 void catalog_learn (file_model *in, record_reader facts);
 void catalog_learn_one (file_model *in, const record *told);
+/* Return true if the listing of a directory is known, and lacks this name. */
+bool catalog_is_unlisted (fact *directory, const char *leaf);
+/* Forget all facts. No node may refer to one. */
+void catalog_clear (file_model *in);
 /* Abort the command because the submitter does not show the state of a path. */
 void catalog_abort_hidden (file_model *in, const char *path);
 enum { AHEAD_FILES_MAX = 15 };
@@ -366,6 +377,8 @@ record refresh_describe (const fact *of);
 
 /* ---- tree.c ------------------------------------------------------------------------------------ */
 
+/* Return true for a socket, FIFO or device, whose use aborts a command. */
+bool tree_is_special (mode_t mode);
 /* Make the top directory. False: the command was aborted. */
 bool tree_open (file_model *in);
 /* Write the path of a node, or of a name in it. False: it has none, or the path is too long. */
@@ -428,12 +441,19 @@ void content_set_sum (file_model *in, node *file, uint64_t offset, uint64_t sum)
 void appends_note_look (file_model *in, node *file, bool is_seek);
 /* Return true if each look at the size of a file must be noted, so that the kernel must not cache it. */
 bool appends_is_watched (const node *file);
+/* Describe the first bytes that a command appends to an empty file. Size 0 = they may be a header. */
+first_line appends_first_line (const char *bytes, size_t size);
 
 /* ---- listings.c -------------------------------------------------------------------------------- */
 
 /* Add the names of a directory as tree_list () does, and note that the command gets them. `may_be_import`: the
  * listing may belong to Python's search for a module. */
 int listings_read (file_model *in, node *directory, bool may_be_import, text *to);
+
+/* ---- rights.c ---------------------------------------------------------------------------------- */
+
+/* Return FILE_IS_OWNED and the FILE_MAY_ flags of a file whose mode the command has chosen. */
+uint32_t rights_of_mode (mode_t mode, bool is_root);
 
 /* ---- groups.c ---------------------------------------------------------------------------------- */
 

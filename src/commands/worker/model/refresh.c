@@ -20,6 +20,8 @@
 #define OLD_NS UINT64_C (2000000000)
 #define OLD_PER_NAME_NS UINT64_C (200000)
 
+#define POLLED_NS UINT64_C (1000000000)
+enum { POLLED_ROUNDS = 3, POLLED_LOOKS = 32 };
 enum { POLL_SHARE = 20 /* such questions take at most this fraction of the time */ };
 /* One operation of a program often looks twice, so the looks of a round count as one. A file that stays open is
  * polled. */
@@ -30,7 +32,7 @@ enum { WATCHED_LOOKS = 2, NAME_BYTES = 16 /* in a listing, on average */ };
 
 static bool is_strict (const file_model *in)
 {
-    return !in->plan.ask || (in->view.turn & TURN_IS_STRICT);
+    return !in->plan.ask || in->plan.has_copies || (in->view.turn & TURN_IS_STRICT);
 }
 
 static bool is_ordered (const file_model *in)
@@ -228,12 +230,17 @@ static bool is_excusable (const file_model *in, const fact *of)
                                  : !is_due (of) || !is_ordered (in);
 }
 
+bool refresh_is_polling (uint32_t n_looks, uint32_t n_rounds, uint64_t age_ns)
+{
+    return n_looks >= POLLED_LOOKS || (n_rounds >= POLLED_ROUNDS && age_ns >= POLLED_NS);
+}
+
 /* A program that locks a file expects others to have changed it before. */
 static bool is_polled (const file_model *in, const fact *of)
 {
     const uint64_t age_ns = in->feeder->now_ns () - of->view.first_ns;
     return of->view.was_polled ||
-           transaction_is_polling (of->view.n_looks, of->view.n_rounds, age_ns) ||
+           refresh_is_polling (of->view.n_looks, of->view.n_rounds, age_ns) ||
            (is_open (of) && (age_ns >= FOLLOWED_NS || of->file == in->view.locking));
 }
 
@@ -268,10 +275,15 @@ record refresh_describe (const fact *of)
 {
     const node *file = of->file;
     record saw = {.kind = RECORD_SAW,
-                  .flags = of->saw & (of->n_lookups ? SAW_CONTENT : SAW_EMPTINESS),
+                  .flags = of->saw & (of->n_lookups ? SAW_CONTENT : SAW_EMPTINESS | SAW_SIZE),
                   .offset = of->permissions.owner,
                   .state = of->state,
                   .path = table_key (of)};
+    if (of->copy_sums) { /* only racy files have any, so they excuse no new ctime */
+        saw.bytes = of->copy_sums->bytes;
+        saw.size = saw.flags & SAW_CONTENT ? of->copy_sums->size : 0;
+        return saw;
+    }
     if (S_ISLNK (of->state.mode) && of->bytes) {
         saw.flags |= SAW_IS_SUMMED;
         saw.offset = pxi_checksum (of->bytes, strlen (of->bytes)) / 2;

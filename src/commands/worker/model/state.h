@@ -14,7 +14,15 @@
  *     xattrs.c        extended attributes
  *     live.c          files that are published while the command runs
  *     scratch.c       temporary files that local commands would share
- *     log.c           the read set and the changes, as records */
+ *     log.c           the read set and the changes, as records
+ *
+ * Copy mode sees only some operations. These files derive the same facts and changes from what it does see (copies.h):
+ *
+ *     copies.c        the uses of each copy
+ *     rights.c        the permissions of the submitting user
+ *     links.c         hard links
+ *     owners.c        the groups and ACLs that the copies lack
+ *     outcomes.c      the read set and the changes, from the final state of each copy */
 #ifndef PXI_COMMANDS_WORKER_MODEL_STATE_H
 #define PXI_COMMANDS_WORKER_MODEL_STATE_H
 
@@ -38,7 +46,6 @@ void catalog_fetch (file_model *in, record_kind kind, uint32_t flags, const char
 void catalog_promise (file_model *in, fact *directory);
 /* Have the next use of a fact fetch it again. No node may refer to it. */
 void catalog_forget (fact *of);
-void catalog_clear (file_model *in);
 
 /* ---- refresh.c --------------------------------------------------------------------------------- */
 
@@ -66,6 +73,8 @@ void refresh_note_write (file_model *in, fact *of, uint32_t flags);
 void refresh_pin_node (file_model *in, const node *of);
 /* Send requests as refresh_ask () does, and find all changes of the used facts that have one of these FILE_ flags. */
 void refresh_run (file_model *in, uint32_t flags, text *requests);
+/* Return true if so many looks at a name, in so many rounds over this time, are polling. */
+bool refresh_is_polling (uint32_t n_looks, uint32_t n_rounds, uint64_t age_ns);
 /* Call this before the log is written. It may abort the command. */
 void refresh_conclude (file_model *in);
 bool refresh_is_settled (const file_model *in, const fact *of);
@@ -81,6 +90,15 @@ bool refresh_is_checked (const file_model *in, fact *of);
 
 /* Free all nodes, changes and listings. */
 void tree_close (file_model *in);
+/* Make a node without a name. NULL: the command was aborted. */
+node *tree_add_node (file_model *in, const file_state *state, uint32_t flags, const char *origin,
+                     const char *target);
+/* Set the name by which a node is known; `parent` NULL = none. */
+void tree_place (const file_model *in, node *placed, node *parent, const char *leaf);
+/* Return the kind of the change that creates a file with this mode. */
+record_kind tree_kind_of (mode_t mode);
+/* Add a change to the log, at the present time unless it has one. */
+int tree_add_change (file_model *in, change *added, const char *path, const char *old_path);
 /* Add a change of a node at one of its names to the log. */
 int tree_change (file_model *in, node *of, record_kind kind, uint32_t flags);
 /* Return true if an earlier transaction left a file open, so that it is in this read set without a lookup. */
@@ -106,6 +124,10 @@ void appends_note_open (const file_model *in, node *file);
 /* Call these before each write, and after each removal. */
 void appends_note_write (file_model *in, node *file, const char *bytes, size_t size);
 void appends_note_removal (file_model *in, const node *removed);
+/* Return true if an append to a copy may rely on the file's exact size. */
+bool appends_need_size (const file_model *in);
+/* Note any other append to a copy. `first` describes what it has added to an empty file. */
+void appends_note_unseen (const file_model *in, fact *before, bool has_looked, first_line first);
 /* Relax the RECORD_SAW of a fact if the looks at its size allow that. */
 void appends_describe (const file_model *in, const fact *of, record *saw);
 
@@ -117,6 +139,9 @@ void listings_add_fact (const file_model *in, const fact *of, text *to);
 
 /* ---- locks.c ----------------------------------------------------------------------------------- */
 
+/* Abort the command if a process on the submitter holds a lock that is in the way of this one. */
+void locks_probe (file_model *in, const char *path, const file_state *file, lock_request wanted,
+                  bool waits);
 void locks_learn (file_model *in, const record *told);
 /* Return the path at which the submitter locks a file; NULL = its locks are this command's own. */
 const char *locks_path (const file_model *in, const node *file);
@@ -148,6 +173,7 @@ void groups_open (file_model *in, node *file);
 void groups_create (file_model *in, node *made);
 void groups_set_time (const file_model *in, node *file);
 void groups_set_mode (node *file);
+bool groups_may_be_member (const place_process *user, uint32_t group);
 /* Return true if a file ends up with the ownership that a local run gives it. */
 bool groups_are_sure (const node *file);
 

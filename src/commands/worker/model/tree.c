@@ -17,9 +17,8 @@ enum {
 
 /* ---- nodes ------------------------------------------------------------------------------------ */
 
-/* NULL: the command was aborted. */
-static node *node_new (file_model *in, const file_state *state, uint32_t flags, const char *origin,
-                       const char *target)
+node *tree_add_node (file_model *in, const file_state *state, uint32_t flags, const char *origin,
+                     const char *target)
 {
     node *made = malloc (in->feeder->node_size);
     if (made) {
@@ -45,7 +44,8 @@ static node *node_new (file_model *in, const file_state *state, uint32_t flags, 
 static void node_free (file_model *in, node *of)
 {
     pxi_list_remove (&of->in_model);
-    in->feeder->release (in, of, NODE_IS_FREED);
+    if (in->feeder->release)
+        in->feeder->release (in, of, NODE_IS_FREED);
     table_clear (&of->names);
     free (of->leaf);
     free (of->origin);
@@ -57,7 +57,7 @@ static void node_free (file_model *in, node *of)
     free (of);
 }
 
-static void place_node (const file_model *in, node *placed, node *parent, const char *leaf)
+void tree_place (const file_model *in, node *placed, node *parent, const char *leaf)
 {
     char *copy = parent ? strdup (leaf) : NULL;
     free (placed->leaf);
@@ -72,7 +72,7 @@ static bool find_place (const file_model *in, node *lost)
     PXI_LIST_EACH_OF (node, directory, in_model, &in->nodes) {
         TABLE_EACH (dentry, at, &directory->names) {
             if (at->node == lost)
-                place_node (in, lost, directory, table_key (at));
+                tree_place (in, lost, directory, table_key (at));
         }
     }
     return lost->parent != NULL;
@@ -105,6 +105,11 @@ void tree_observe (node *of, uint32_t saw)
     of->tentative = NULL;
 }
 
+bool tree_is_special (mode_t mode)
+{
+    return mode && !S_ISREG (mode) && !S_ISDIR (mode) && !S_ISLNK (mode);
+}
+
 /* ---- lookups ---------------------------------------------------------------------------------- */
 
 /* Make a mount point, or a directory above one that the submitter lacks. Below it are the submitter's names. */
@@ -116,7 +121,7 @@ static node *host_node (file_model *in, const char *path, bool is_above)
         return NULL;
     state.inode = 0;
     node *made =
-        node_new (in, &state, FILE_MAY_READ | FILE_MAY_EXECUTE, path, *target ? target : NULL);
+        tree_add_node (in, &state, FILE_MAY_READ | FILE_MAY_EXECUTE, path, *target ? target : NULL);
     if (made)
         made->is_of_host = true;
     return made;
@@ -164,8 +169,8 @@ static node *node_of_fact (file_model *in, fact *known)
         refresh_pin (in, known);
         return *shared;
     }
-    node *made = node_new (in, state, known->flags, table_key (known),
-                           S_ISLNK (state->mode) ? known->bytes : NULL);
+    node *made = tree_add_node (in, state, known->flags, table_key (known),
+                                S_ISLNK (state->mode) ? known->bytes : NULL);
     if (made) {
         made->fact = known;
         known->file = made;
@@ -188,7 +193,7 @@ static void resolve (file_model *in, node *parent, const char *leaf, dentry *ent
     *entry = (dentry){.node = old && old->is_of_host ? old : NULL};
     /* A JVM keeps its counters in this directory of its host, and does without them if a file has the name. */
     if (!strncmp (path, "/tmp/hsperfdata_", strlen ("/tmp/hsperfdata_")))
-        entry->node = node_new (in, &(file_state){S_IFREG, 1, .size = 0}, 0, NULL, NULL);
+        entry->node = tree_add_node (in, &(file_state){S_IFREG, 1, .size = 0}, 0, NULL, NULL);
     if (entry->node)
         return;
     fact *known = part == HOST_ITSELF
@@ -201,7 +206,7 @@ static void resolve (file_model *in, node *parent, const char *leaf, dentry *ent
     } else if (known && (known->flags & FILE_IS_HIDDEN)) {
         in->was_overwriting |= !in->is_aborted && in->feeder->caller_does (in, CALLER_TRUNCATES);
         catalog_abort_hidden (in, path);
-    } else if (transaction_is_special (mode)) {
+    } else if (tree_is_special (mode)) {
         model_abort (in, ABORT_SPECIAL, path);
     } else if (known) {
         entry->fact = known;
@@ -212,7 +217,7 @@ static void resolve (file_model *in, node *parent, const char *leaf, dentry *ent
     if (entry->node && entry->node == old)
         attach (old, known);
     if (entry->node && !entry->node->parent)
-        place_node (in, entry->node, parent, leaf);
+        tree_place (in, entry->node, parent, leaf);
 }
 
 /* NULL: the command was aborted. */
@@ -306,10 +311,10 @@ int tree_list (file_model *in, node *directory, text *to)
 
 /* ---- changes ---------------------------------------------------------------------------------- */
 
-static int add_change (file_model *in, change *added, const char *path, const char *old_path)
+int tree_add_change (file_model *in, change *added, const char *path, const char *old_path)
 {
     in->live.has_changed = true;
-    added->made_ns = in->feeder->now_ns ();
+    added->made_ns = added->made_ns ? added->made_ns : in->feeder->now_ns ();
     added->path = strdup (path);
     added->old_path = old_path ? strdup (old_path) : NULL;
     if (added->path && !old_path == !added->old_path)
@@ -330,8 +335,8 @@ int tree_change (file_model *in, node *of, record_kind kind, uint32_t flags)
     if (!tree_path (in, of, NULL, path))
         return model_abort_at (in, ABORT_UNSUPPORTED, of, NULL);
     of->was_written_under_lock |= kind == RECORD_WRITE && in->locks.holders.size;
-    return add_change (in, &(change){kind, flags, of->state.mode, of, .parents = {of->parent}},
-                       path, NULL);
+    return tree_add_change (in, &(change){kind, flags, of->state.mode, of, .parents = {of->parent}},
+                            path, NULL);
 }
 
 /* Find an entry that is about to change, and its path. */
@@ -384,9 +389,9 @@ static void set_name (file_model *in, node *parent, dentry *entry, node *now)
     if (old && !old->provenance.remover)
         old->provenance.remover = in->caller;
     if (old && old->parent == parent && !strcmp (old->leaf, table_key (entry)))
-        place_node (in, old, NULL, NULL);
+        tree_place (in, old, NULL, NULL);
     if (now && (!now->parent || S_ISDIR (now->state.mode)))
-        place_node (in, now, parent, table_key (entry));
+        tree_place (in, now, parent, table_key (entry));
     if (parent->state.n_links >= 2) /* most file systems count each subdirectory as a link */
         parent->state.n_links =
             (uint32_t)pxi_max (2, parent->state.n_links + is_directory (now) - is_directory (old));
@@ -406,7 +411,7 @@ static void drop_link (file_model *in, node *of)
         in->feeder->release (in, of, NODE_IS_UNUSED);
 }
 
-static record_kind kind_of (mode_t mode)
+record_kind tree_kind_of (mode_t mode)
 {
     return S_ISDIR (mode) ? RECORD_MKDIR : S_ISLNK (mode) ? RECORD_SYMLINK : RECORD_WRITE;
 }
@@ -447,8 +452,8 @@ int tree_make (file_model *in, node *parent, const char *leaf, mode_t mode, cons
         return error;
     uint32_t cached = (entry->fact ? entry->fact->flags : parent->flags) & FILE_IS_CACHE;
     cached |= is_disposable (parent, entry) ? FILE_IS_DISPOSABLE : 0;
-    const uint32_t rights = transaction_rights_of (mode, !in->plan.place->from.host.user);
-    if (!(*made = node_new (in, &state, FILE_OF_COMMAND | rights | cached, NULL, target)))
+    const uint32_t rights = rights_of_mode (mode, !in->plan.place->from.host.user);
+    if (!(*made = tree_add_node (in, &state, FILE_OF_COMMAND | rights | cached, NULL, target)))
         return EIO;
     (*made)->permissions = inherited;
     (*made)->is_reserved = error == RESERVED;
@@ -472,7 +477,7 @@ int tree_make (file_model *in, node *parent, const char *leaf, mode_t mode, cons
     (*made)->cut = (*made)->only_appends ? NOWHERE : 0;
     (*made)->sets = S_ISREG (mode) ? SET_WRITTEN | (flags & O_TRUNC ? 0 : SET_CREATED) : 0;
     entry->fact = (*made)->only_appends ? missing : NULL;
-    return tree_change (in, *made, kind_of (mode),
+    return tree_change (in, *made, tree_kind_of (mode),
                         is_shared         ? MKDIR_IF_MISSING
                         : !S_ISREG (mode) ? 0
                         : flags & O_EXCL  ? WRITE_CREATES | WRITE_EXCLUSIVE
@@ -500,8 +505,8 @@ int tree_link (file_model *in, node *old, node *parent, const char *leaf)
     set_name (in, parent, entry, old);
     old->state.n_links++;
     old->state.ctime_ns = model_stamp_ns (in);
-    return add_change (in, &(change){RECORD_LINK, .node = old, .parents = {parent, old->parent}},
-                       path, old_path);
+    return tree_add_change (
+        in, &(change){RECORD_LINK, .node = old, .parents = {parent, old->parent}}, path, old_path);
 }
 
 /* A subvolume of Btrfs also has its own device, but can be renamed. */
@@ -540,8 +545,8 @@ int tree_remove (file_model *in, node *parent, const char *leaf)
     if (removed->is_reserved)
         reservations_end (in, path);
     uint32_t flags = S_ISDIR (removed->state.mode) ? REMOVE_DIRECTORY : 0;
-    return add_change (in, &(change){RECORD_REMOVE, flags, .node = removed, .parents = {parent}},
-                       path, NULL);
+    return tree_add_change (
+        in, &(change){RECORD_REMOVE, flags, .node = removed, .parents = {parent}}, path, NULL);
 }
 
 /* To replace a file by rename () is a blind write, like an open () that truncates. */
@@ -584,7 +589,7 @@ int tree_rename (file_model *in, node *parent, const char *leaf, node *new_paren
     moved->state.ctime_ns = model_stamp_ns (in);
     set_name (in, parent, from, NULL);
     set_name (in, new_parent, to, moved);
-    return add_change (
+    return tree_add_change (
         in, &(change){RECORD_RENAME, 0, 0, moved, replaced, {parent, new_parent}, .path = NULL},
         path, old_path);
 }
@@ -613,7 +618,7 @@ int tree_set_mode (file_model *in, node *of, mode_t mode)
         return error;
     of->state.mode = (of->state.mode & S_IFMT) | (mode & 07777);
     of->flags = (of->flags & ~(uint32_t)FILE_MAY) |
-                transaction_rights_of (of->state.mode, !in->plan.place->from.host.user);
+                rights_of_mode (of->state.mode, !in->plan.place->from.host.user);
     if (of->permissions.owner & OWNER_NOT_MEMBER)
         of->state.mode &= ~(mode_t)S_ISGID;
     groups_set_mode (of);
@@ -658,12 +663,13 @@ static void clear_changes (file_model *in)
 
 void tree_close (file_model *in)
 {
-    transaction_clear_listings (&in->shown);
+    listing_set_clear (&in->shown);
     clear_changes (in);
     PXI_LIST_EACH_OF_SAFE (node, at, in_model, &in->nodes)
         node_free (in, at);
     PXI_LIST_EACH_OF_SAFE (node, at, in_model, &in->retired)
         node_free (in, at);
+    in->top = NULL;
 }
 
 void tree_abandon (file_model *in, node *of)
@@ -671,7 +677,7 @@ void tree_abandon (file_model *in, node *of)
     of->fact = of->tentative = NULL;
     of->is_abandoned = true;
     of->state.n_links = 0;
-    place_node (in, of, NULL, NULL);
+    tree_place (in, of, NULL, NULL);
 }
 
 void tree_forget (file_model *in, node *of, uint64_t n)
@@ -788,7 +794,7 @@ void tree_rebase (file_model *in, record_reader written)
     if (!in->facts.n && !in->changes.size &&
         !PXI_LIST_FIND (node, at, in_model, &in->nodes, tree_is_held (at) && !at->n_open))
         return;
-    transaction_clear_listings (&in->shown);
+    listing_set_clear (&in->shown);
     mark_staying (in);
     PXI_LIST_EACH_OF (node, at, in_model, &in->nodes) {
         if (at->stays)

@@ -79,7 +79,7 @@ bool caller_does (const file_model *model, caller_action action)
     const vroot *in = root_of_model (model);
     if (action == CALLER_MAKES_PARENTS)
         return makes_parents (in);
-    if (action == CALLER_IS_DENIED_ACL && (!model->caller || in->unanswered != model->caller))
+    if (action == CALLER_IS_DENIED_ACL && in->unanswered != model->caller)
         return false;
     const system_call call = read_call (in);
     if (action == CALLER_IS_DENIED_ACL)

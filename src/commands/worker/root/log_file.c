@@ -5,35 +5,20 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/number.h"
+#include "commands/worker/log_writer.h"
 #include "commands/worker/root/state.h"
 
 enum { FLUSH_BYTES = 1 << 18 };
 
-typedef struct writer {
-    log_sink sink; /* first, for add_content () */
-    vroot *root;
-    int fd;
-    bool has_failed; /* errno says why */
-} writer;
-
-static void flush (writer *by)
-{
-    text *records = &by->sink.records;
-    errno = records->failed ? ENOMEM : errno;
-    by->has_failed = by->has_failed || records->failed ||
-                     !pxi_file_write (by->fd, records->bytes, records->size);
-    records->size = 0;
-}
-
-static void add (writer *by, const record *added)
+static void add (log_writer *by, const record *added)
 {
     record_add (&by->sink.records, added);
     if (by->sink.records.size >= FLUSH_BYTES)
-        flush (by);
+        log_writer_flush (by);
 }
 
 /* Holes are left out. */
-static void add_extent (writer *by, int fd, const extent *written)
+static void add_extent (log_writer *by, int fd, const extent *written)
 {
     char few[4096];
     off_t at = (off_t)written->begin, end;
@@ -50,17 +35,18 @@ static void add_extent (writer *by, int fd, const extent *written)
         data.offset = (uint64_t)at;
         data.size = pxi_min ((uint64_t)end, written->end) - data.offset;
         record_add_head (&by->sink.records, &data);
-        flush (by);
+        log_writer_flush (by);
         by->has_failed = by->has_failed || !pxi_file_copy (fd, at, (off_t)data.size, by->fd);
         at = end;
     }
 }
 
 /* Add an extent if the write buffer has it. */
-static bool add_buffered (writer *by, const node *file, const extent *written)
+static bool add_buffered (log_writer *by, const node *file, const extent *written)
 {
     const uint64_t size = written->end - written->begin;
-    const char *bytes = buffer_find (&by->root->unwritten, file, written->begin, size);
+    const char *bytes =
+        buffer_find (&root_of_model (by->model)->unwritten, file, written->begin, size);
     if (!bytes)
         return false;
     record_add_head (&by->sink.records,
@@ -68,7 +54,7 @@ static bool add_buffered (writer *by, const node *file, const extent *written)
     if (by->sink.records.size + size < FLUSH_BYTES) {
         text_add (&by->sink.records, bytes, size);
     } else {
-        flush (by);
+        log_writer_flush (by);
         by->has_failed = by->has_failed || !pxi_file_write (by->fd, bytes, size);
     }
     return true;
@@ -76,9 +62,9 @@ static bool add_buffered (writer *by, const node *file, const extent *written)
 
 static void add_content (log_sink *to, node *file)
 {
-    writer *by = (writer *)to;
+    log_writer *by = (log_writer *)to;
     if (backing_of (file)->staged.path) {
-        staging_hand_over (by->root, file, &by->sink.records);
+        staging_hand_over (root_of_model (by->model), file, &by->sink.records);
         return;
     }
     size_t n = content_merge_extents (file);
@@ -92,14 +78,14 @@ static void add_content (log_sink *to, node *file)
                        {.inode = backing_of (file)->stream.id,
                         .size = backing_of (file)->stream.end - backing_of (file)->stream.begin},
                        .path = "/"});
-    for (size_t i = 0; file->has_scratch && i < n && !by->root->model.is_aborted; i++) {
+    for (size_t i = 0; file->has_scratch && i < n && !by->model->is_aborted; i++) {
         if (all[i].begin == all[i].end || add_buffered (by, file, &all[i]))
             continue;
-        fd = fd < 0 ? storage_open (by->root, file) : fd;
+        fd = fd < 0 ? storage_open (root_of_model (by->model), file) : fd;
         if (fd >= 0)
             add_extent (by, fd, &all[i]);
     }
-    by->has_failed |= by->root->model.is_aborted;
+    by->has_failed |= by->model->is_aborted;
     pxi_descriptor_close (fd);
 }
 
@@ -115,21 +101,21 @@ static void copy_staged_back (vroot *of, bool only_selected)
 
 bool vroot_write_live_log (vroot *of, int fd)
 {
-    writer by = {.sink.add_content = add_content, .root = of, .fd = fd};
+    log_writer by = {.sink.add_content = add_content, .model = &of->model, .fd = fd};
     copy_staged_back (of, true);
     log_add_live (&of->model, &by.sink);
     PXI_LIST_EACH_OF (node, at, in_model, &of->model.nodes) {
         if (at->is_selected)
             staging_drop (at);
     }
-    flush (&by);
+    log_writer_flush (&by);
     free (by.sink.records.bytes);
     return !by.has_failed && !of->model.is_aborted;
 }
 
 bool vroot_write_log (vroot *of, char *const *returns, int fd)
 {
-    writer by = {.sink.add_content = add_content, .root = of, .fd = fd};
+    log_writer by = {.sink.add_content = add_content, .model = &of->model, .fd = fd};
     writeback_run (of);
     /* The kernel reports a close () after it has returned. Unnoticed, the file would be in the next read set. */
     if (of->plan.is_persistent)
@@ -137,19 +123,10 @@ bool vroot_write_log (vroot *of, char *const *returns, int fd)
     log_conclude (&of->model);
     if (!of->model.is_aborted && of->plan.is_persistent)
         copy_staged_back (of, false);
-    if (!of->model.is_aborted) {
-        log_add_all (&of->model, returns, &by.sink);
-        flush (&by);
-    }
-    if (by.has_failed)
-        model_fail (&of->model);
+    const bool is_written = log_writer_write (&by, returns);
+    const int error = errno;
     PXI_LIST_EACH_OF (node, at, in_model, &of->model.nodes)
         staging_drop (at);
-    if (of->model.is_aborted) {
-        by.has_failed = ftruncate (fd, 0) != 0 || lseek (fd, 0, SEEK_SET) != 0;
-        log_add_abort (&of->model, &by.sink.records);
-        flush (&by);
-    }
-    free (by.sink.records.bytes);
-    return !by.has_failed;
+    errno = error;
+    return is_written;
 }
