@@ -1,6 +1,6 @@
 base_src = files(
   'activity.c', 'affinity.c', 'assert.c', 'best.c', 'bytes.c', 'capacity.c', 'cgroup.c', 'child.c', 'clock.c', 'compat.c', 'descendants.c', 'descriptor.c',
-  'digest.c', 'disk.c', 'error.c', 'file.c', 'findings.c', 'fixed.c', 'heap.c', 'log.c', 'map.c', 'names.c', 'origin.c', 'print.c', 'prng.c', 'schedule.c', 'spelling.c',
+  'digest.c', 'disk.c', 'duration.c', 'error.c', 'file.c', 'findings.c', 'fixed.c', 'heap.c', 'log.c', 'map.c', 'names.c', 'origin.c', 'print.c', 'prng.c', 'schedule.c', 'spelling.c',
   'secrets.c', 'slice.c', 'steps.c', 'text.c', 'thread.c', 'zpl.c')
 # A header instead of a compiler argument: only files with delay points are compiled again when the option changes.
 configure_file(output: 'delay_config.h', configuration: {'PXI_DELAY_POINTS': get_option('delay_points').to_int()})

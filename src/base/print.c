@@ -1,4 +1,5 @@
-/* vsnprintf () says how much it would have written: that is counted, whether there was room or not.
+/* vsnprintf () says how much it would have written: that is counted, whether there was room or not. A text that does
+ * not fit is cut between two UTF-8 characters.
  *
  * The locale is changed for the calling thread alone, and changed back. The locale "C" is a constant of glibc:
  * newlocale () returns it without allocating. */
@@ -9,6 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/utf8.h"
+
 int pxi_format_list (char *text, size_t size, const char *format, va_list arguments)
 {
     locale_t plain = newlocale (LC_ALL_MASK, "C", (locale_t)0);
@@ -16,6 +19,8 @@ int pxi_format_list (char *text, size_t size, const char *format, va_list argume
     int length = vsnprintf (text, size, format, arguments);
     uselocale (before);
     freelocale (plain);
+    if (size && length > 0 && (size_t)length >= size)
+        text[pxi_utf8_trim_end (text, size - 1)] = '\0';
     return length;
 }
 

@@ -46,7 +46,7 @@ tools_inc = include_directories('../../tools')
 # take (30), its environment
 units = {
   'base': {'sources': ['base_activity.c', 'base_bytes.c', 'base_cgroup.c', 'base_child.c', 'base_descendants.c', 'base_file.c', 'base_heap.c',
-      'base_map.c', 'base_prng.c', 'base_schedule.c', 'base_small.c', 'base_steps.c', 'base_text.c',
+      'base_map.c', 'base_prng.c', 'base_schedule.c', 'base_small.c', 'base_steps.c', 'base_text.c', 'base_words.c',
       get_option('delay_points') ? ['base_delay.c'] : []], 'needs': [base_dep]},
   'module': {'sources': ['module.c', 'module_bundle.c', 'module_elf.c', 'module_limits.c',
       'module_told.c', 'module_verdict.c'], 'needs': [module_dep],

@@ -27,7 +27,7 @@ for part in [*COMMAND_PARTS, 'worker', 'migration', 'client']:
     PROGRAMS_MAY_INCLUDE[f'commands/{part}'] = [*LAYERS, 'cli', *(f'commands/{name}' for name in [*lower, part])]
 
 # All that the core may have: computing, and memory.
-CORE_BASE_HEADERS = {'assert', 'error', 'prng', 'heap', 'map', 'list', 'number'}
+CORE_BASE_HEADERS = {'assert', 'duration', 'error', 'prng', 'heap', 'map', 'list', 'number'}
 CORE_SYSTEM_HEADERS = {'assert.h', 'inttypes.h', 'limits.h', 'stdalign.h', 'stdarg.h', 'stdbool.h',
                        'stddef.h', 'stdint.h', 'stdio.h', 'stdlib.h', 'string.h'}
 CORE_SYMBOLS = {'malloc', 'calloc', 'realloc', 'free', 'abort', 'qsort', 'bsearch',
