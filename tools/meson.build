@@ -105,7 +105,7 @@ peer_run = executable('peer-run', 'peer-run/main.c', api_try_src, api_up_src, '.
   include_directories: [src_inc, inc], link_depends: [px_command, px_dispatch, px_try],
   dependencies: [peerexec_dep, tools_common_dep, commands_dep, store_dep, jansson_dep, thread_dep, dl_dep],
   install: true, install_rpath: bin_rpath)
-peer_jobs = executable('peer-jobs', 'peer-jobs/main.c', 'peer-jobs/details.c', '../src/cli/job_json.c',
+peer_jobs = executable('peer-jobs', 'peer-jobs/main.c', 'peer-jobs/details.c', '../src/cli/job_json.c', cluster_src,
   include_directories: [src_inc, inc], dependencies: [peerexec_static_dep, tools_common_dep, jansson_dep], install: true)
 # It joins what peers tell as the page of peerd does.
 top_src = files('peer-top/details.c', 'peer-top/jobs.c', 'peer-top/peers.c', 'peer-top/rows.c', 'peer-top/top.c')

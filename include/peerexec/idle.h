@@ -32,8 +32,16 @@ typedef enum px_idle_cause {
  *  Since:     0.7 */
 PX_API px_err px_job_note_idle (px_job *job, px_idle_cause cause);
 
+/** Write why a job is not faster, in the words of peer-top. The text is renewed about once a second. It is empty
+ *  during the job's first second, and if the job's root task runs on another peer.
+ *  Errors:    PX_EINVAL if an argument is NULL, or `size` is 0. PX_ESTATE in a child of fork ().
+ *  Threads:   Call it from any thread.
+ *  Since:     0.8 */
+PX_API px_err px_job_why (px_job *job, char *text, size_t size);
+
 /** Say that `n_tasks` tasks hold slots of the asking peer, but only wait. Call it before you answer the question. The
- *  note expires when the answer should have arrived, plus `for_ns`.
+ *  note expires when the answer should have arrived, plus `for_ns`. With `n_tasks` 0, the note says why you defer the
+ *  answer: the asking task counts as waiting from now until you answer.
  *  Units:     for_ns is a duration in nanoseconds.
  *  Errors:    PX_EINVAL if the question is NULL, or the cause is unknown.
  *  Threads:   Call it from the thread that answers the question.

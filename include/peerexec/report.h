@@ -74,6 +74,14 @@ PX_API px_err px_job_report_running (px_job *job, const px_running *units, size_
  *  Since:     0.5 */
 PX_API px_err px_task_report (px_task *task, const px_report *report);
 
+/** Do what px_task_show_failure () does, for a task that runs the unit `number` of a job that reports its own units.
+ *  Monitors then list this failure and the error of the job's report as one. `summary` has at most 31 bytes without
+ *  secrets, such as "exit code 3", which everybody can read.
+ *  Threads:   Call it only from the task itself.
+ *  Since:     0.8 */
+PX_API void px_task_show_unit_failure (px_task *task, uint64_t number, const char *summary,
+                                       const char *message);
+
 /** Say that a subtask from another host only prepares or declines work. This host then does not count it as finished,
  *  so it does not show `peer-up --slurm` that tasks fit into an allocation's time limit.
  *  Threads:   Call it only from the task itself.

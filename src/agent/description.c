@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "agent/jobs.h"
+#include "agent/monitor/idle.h"
 #include "agent/monitor/levels.h"
 #include "agent/monitor/monitor.h"
 #include "agent/root.h"
@@ -20,6 +21,8 @@ static px_err take (pxi_description **to, const pxi_task_report *report)
 {
     if (!*to && !(*to = calloc (1, sizeof **to)))
         return PX_ENOMEM;
+    if (report->counts.done > (*to)->counts.done)
+        (*to)->advanced_ns = pxi_clock_ns ();
     pxi_description_take (*to, report);
     return PX_OK;
 }
@@ -64,19 +67,22 @@ void pxi_description_hear (pxi_agent_job *job, const pxi_bytes *report)
     take (&job->description, &copy);
 }
 
-static uint64_t count_running (const pxi_agent *agent, const pxi_agent_job *job)
+static uint64_t count_running (pxi_agent *agent, const pxi_agent_job *job)
 {
-    uint64_t n = pxi_core_running (agent->core, job->id);
-    if (!job->root)
-        return n;
-    PXI_LIST_EACH_OF (const pxi_agent_job, part, in_agent, &agent->all_jobs) {
-        if (part->root && part->root->part_of == job->id.number)
-            n += pxi_core_running (agent->core, part->id);
-    }
+    uint64_t n = 0;
+    PXI_LIST_EACH_OF (const pxi_agent_job, part, in_agent, &agent->all_jobs)
+        n += pxi_jobs_is_within (part, job) ? pxi_idle_count_started (agent, part->id) : 0;
     return n;
 }
 
-void pxi_description_of (pxi_agent *agent, const pxi_agent_job *job, pxi_description *to)
+/* Return a time that no finished task has exceeded. If none was measured, that is the time until the last one ended. */
+static uint64_t find_usual_ns (const pxi_agent_job *job, const pxi_description *of)
+{
+    const uint64_t advanced_ns = of->is_reported ? of->advanced_ns : job->advanced_ns;
+    return of->run_max_ns ? of->run_max_ns : pxi_above (advanced_ns, job->opened_ns);
+}
+
+static void describe_counts (pxi_agent *agent, const pxi_agent_job *job, pxi_description *to)
 {
     pxi_root *root = job->root;
     const pxi_job_label label = root ? root->label : pxi_spec_label (job->spec);
@@ -98,12 +104,19 @@ void pxi_description_of (pxi_agent *agent, const pxi_agent_job *job, pxi_descrip
         pxi_description_count (to,
                                (pxi_task_counts){pxi_max (job->n_known, label.total), job->n_done,
                                                  0, label.total && job->n_known <= label.total});
+}
+
+void pxi_description_of (pxi_agent *agent, const pxi_agent_job *job, pxi_description *to)
+{
+    describe_counts (agent, job, to);
     const uint64_t n_left = to->counts.known - to->counts.done,
                    n_running = count_running (agent, job);
     to->running = pxi_min (n_running, n_left);
     to->queued = n_left - to->running;
     if (!to->longest[0].task.run_ns && !to->n_loops && n_running)
         pxi_longest_describe (agent, job, to);
+    pxi_description_mark_stragglers (to, find_usual_ns (job, to));
+    pxi_idle_describe (agent, job, to);
 }
 
 /* Add the failures that have no cause below them, and return their number. */
@@ -128,8 +141,7 @@ static uint64_t add_failures (pxi_description *to, const pxi_chain *chain)
 void pxi_description_end (pxi_agent *agent, const pxi_agent_job *job, uint32_t code,
                           const pxi_chain *chain, pxi_description *to)
 {
-    pxi_description_of (agent, job, to);
-    to->running = to->queued = 0;
+    describe_counts (agent, job, to);
     memset (to->longest, 0, sizeof to->longest);
     to->ended_s = pxi_clock_unix_ns () / PXI_SECOND;
     to->code = code;
@@ -140,6 +152,7 @@ void pxi_description_end (pxi_agent *agent, const pxi_agent_job *job, uint32_t c
     const uint64_t n_failed = code == PX_OK || code == PX_ECANCELLED ? 0 : add_failures (to, chain);
     if (code == PX_OK && !to->counts.failed) /* each error was followed by a successful retry */
         memset (to->errors, 0, sizeof to->errors);
+    pxi_description_explain_end (to, job->ended_why);
     if (to->is_reported)
         return;
     uint64_t n_tasks = 0; /* with the root; exact, unlike the last progress */

@@ -108,10 +108,20 @@ static json_t *put_longest (const pxi_task_running *tasks, bool with_details)
     json_t *list = json_array ();
     for (size_t i = 0; i < PXI_DESCRIBED_MAX && tasks[i].task.run_ns; i++) {
         json_t *task = put (json_object (), TASK, &tasks[i].task);
+        json_object_set_new (task, "straggler", json_boolean (tasks[i].is_straggler));
         json_array_append_new (
             list, with_details && *tasks[i].input ? put (task, RUNNING, &tasks[i]) : task);
     }
     return list;
+}
+
+static void put_why (json_t *object, const pxi_description *of)
+{
+    json_t *busy = *of->busy[0] ? json_array () : NULL;
+    for (size_t i = 0; i < PXI_DESCRIBED_MAX && *of->busy[i]; i++)
+        json_array_append_new (busy, json_string (of->busy[i]));
+    json_object_set_new (object, "why", json_string (of->why));
+    json_object_set_new (object, "busy", busy);
 }
 
 static json_t *put_loop (const pxi_loop_level *level)
@@ -147,6 +157,8 @@ json_t *pxi_description_json (const pxi_description *of, bool with_details)
     json_object_set_new (object, "errors", put_errors (of->errors, with_details));
     if (of->longest[0].task.run_ns) /* never in a stored description, whose job has ended */
         json_object_set_new (object, "longest", put_longest (of->longest, with_details));
+    if (*of->why)
+        put_why (object, of);
     if (of->n_loops)
         put_loops (object, of);
     if (of->part_of)
@@ -184,6 +196,18 @@ static void get_loops (const json_t *object, pxi_description *to)
         get_loop (json_array_get (loops, i), &to->loops[i]);
 }
 
+/* A stored description of release 0.7.0 has only the code of its failure. */
+static void get_why (const json_t *object, pxi_description *to)
+{
+    pxi_description_line (to->why, sizeof to->why, text_of (object, "why"));
+    if (!*to->why && to->ended_s)
+        pxi_description_explain_end (to, NULL);
+    for (size_t i = 0; i < PXI_DESCRIBED_MAX; i++) {
+        const char *peer = json_string_value (json_array_get (json_object_get (object, "busy"), i));
+        pxi_description_line (to->busy[i], sizeof to->busy[i], peer ? peer : "");
+    }
+}
+
 bool pxi_description_read (const json_t *object, pxi_description *to)
 {
     memset (to, 0, sizeof *to);
@@ -200,12 +224,14 @@ bool pxi_description_read (const json_t *object, pxi_description *to)
         const char *detail = text_of (error, "detail");
         get (running, TASK, &to->longest[i].task);
         get (running, RUNNING, &to->longest[i]);
+        to->longest[i].is_straggler = json_is_true (json_object_get (running, "straggler"));
         get (json_array_get (json_object_get (object, "heaviest"), i), TASK, &to->heaviest[i]);
         get (json_array_get (json_object_get (object, "latest"), i), TASK, &to->latest[i]);
         get (error, TASK, &to->errors[i].task);
         get (error, ERROR, &to->errors[i]);
         pxi_text_clean (to->errors[i].detail, PXI_DETAIL_SIZE - 1, detail, strlen (detail));
     }
+    get_why (object, to);
     get_loops (object, to);
     return true;
 }

@@ -91,6 +91,11 @@ static void root_let_go (pxi_agent *agent, pxi_agent_job *job)
     pthread_mutex_unlock (&agent->lock);
 }
 
+bool pxi_jobs_is_within (const pxi_agent_job *part, const pxi_agent_job *job)
+{
+    return part == job || (job->root && part->root && part->root->part_of == job->id.number);
+}
+
 static void job_free (pxi_agent *agent, pxi_agent_job *job)
 {
     pxi_roster_closes (agent, job);
@@ -104,6 +109,7 @@ static void job_free (pxi_agent *agent, pxi_agent_job *job)
     agent->n_jobs--;
     pxi_bytes_release (job->spec);
     free (job->description);
+    free (job->ended_why);
     free (job);
 }
 
@@ -250,6 +256,8 @@ void pxi_jobs_detach (pxi_agent *agent, const pxi_root *root)
 void pxi_jobs_end (pxi_agent *agent, pxi_agent_job *job, px_err code, const char *message)
 {
     job->ended_as = code;
+    free (job->ended_why);
+    job->ended_why = message ? strdup (message) : NULL;
     if (job->root)
         pxi_jobs_cancel (agent, job->root, code, message);
     else

@@ -69,6 +69,7 @@ typedef struct pxi_agent_job {
     uint64_t opened_ns;
     uint64_t n_runs_begun;
     uint64_t n_done, n_known; /* subtasks, as the root said last */
+    uint64_t advanced_ns;     /* when n_done has last risen */
     uint32_t slots;           /* as the core said last, if has_slots */
     uint64_t extra_for;       /* root for which that is an extra slot; 0 = none */
     bool has_slots;
@@ -80,6 +81,7 @@ typedef struct pxi_agent_job {
     struct pxi_start *start;  /* NULL: its root is not here, or does not wait for a start time */
     pxi_agent_alarm timeout;
     px_err ended_as; /* why this peer has ended it; PX_OK = it has not, or it was cancelled */
+    char *ended_why; /* the message for ended_as; NULL = none */
     uint64_t
         helped_ns; /* last time that another host worked for a job that needs some; UINT64_MAX = logged */
     uint64_t redone;
@@ -99,6 +101,8 @@ typedef struct pxi_agent_job {
 
 /* Return NULL if this peer does not work for the job. */
 pxi_agent_job *pxi_jobs_find (pxi_agent *agent, pxi_job_id id);
+/* Return true if `part` is the job itself, or was submitted here as a part of it (px_job_options.part_of). */
+bool pxi_jobs_is_within (const pxi_agent_job *part, const pxi_agent_job *job);
 /* Submit a job, a pxi_root, to the core. Takes the reference. */
 void pxi_jobs_submit (pxi_agent *agent, void *root);
 void pxi_jobs_cancel (pxi_agent *agent, pxi_root *root, px_err code, const char *message);

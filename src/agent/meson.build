@@ -10,7 +10,7 @@ agent_src = files(
   'failover/durability.c',
   'failover/outcomes.c', 'failover/retention.c', 'failover/roster.c', 'failover/starts.c', 'failover/tell.c',
   'monitor/activity.c', 'monitor/activity_text.c', 'monitor/bystanders.c', 'monitor/describe.c', 'monitor/facts.c',
-  'monitor/history.c', 'monitor/monitor.c', 'monitor/members.c', 'monitor/report.c', 'monitor/sheets.c',
+  'monitor/finished.c', 'monitor/history.c', 'monitor/monitor.c', 'monitor/members.c', 'monitor/report.c', 'monitor/sheets.c',
   'monitor/backlog.c', 'monitor/idle.c', 'monitor/levels.c', 'monitor/longest.c', 'monitor/sampler.c', 'monitor/summaries.c',
   'monitor/status.c', 'monitor/timeline.c', 'monitor/tracing.c', 'monitor/usage.c', 'monitor/why.c',
   'process/deaths.c', 'process/executors.c', 'process/frame.c', 'process/lines.c', 'process/outputs.c',

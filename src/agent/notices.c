@@ -291,6 +291,7 @@ static void on_progress (pxi_agent *agent, const pxi_agent_executor *executor,
     /* For a while, each thread counts only by itself what it opens. */
     uint64_t known = progress->n_known > progress->n_done ? progress->n_known : progress->n_done;
     if (run->root && job) {
+        job->advanced_ns = progress->n_done > job->n_done ? pxi_clock_ns () : job->advanced_ns;
         job->n_done = progress->n_done;
         job->n_known = known;
     }

@@ -5,11 +5,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "agent/agent.h"
 #include "agent/failover/failover.h"
 #include "agent/jobs.h"
 #include "agent/loop.h"
+#include "agent/monitor/idle.h"
 #include "agent/monitor/monitor.h"
 #include "agent/mail.h"
 #include "agent/process/executors.h"
@@ -17,6 +19,7 @@
 #include "agent/state.h"
 #include "base/clock.h"
 #include "base/fixed.h"
+#include "base/number.h"
 #include "base/print.h"
 #include "core/queued.h"
 
@@ -56,6 +59,17 @@ px_job_progress pxi_progress_of (pxi_agent *agent, const pxi_agent_job *job)
     return progress;
 }
 
+/* Return a need without its first term, if that only keeps the tasks from this peer, as peer-run adds it, and
+ * this host does not match the other terms either. */
+static const char *skip_absence (const pxi_agent *agent, const char *need)
+{
+    char term[sizeof "name!= " + PXI_NAME_SIZE];
+    const size_t size = (size_t)pxi_format (term, sizeof term, "name!=%s ", agent->name);
+    if (strncmp (need, term, size) != 0)
+        return need;
+    return pxi_need_distance (need + size, agent->facts ? agent->facts : "") ? need + size : need;
+}
+
 /* Write that no host fits what the job needs, and what the nearest ones have. `root` is NULL if the job's application
  * has left it alone. */
 static void print_unfit (pxi_agent *agent, const pxi_root *root, uint64_t nearest, char *text,
@@ -76,9 +90,10 @@ static void print_unfit (pxi_agent *agent, const pxi_root *root, uint64_t neares
     char here[PX_BYSTANDER_WHY_SIZE];
     const char *there =
         nearest ? pxi_reasons_find (agent, nearest, pxi_need_key (root->need)) : NULL;
-    pxi_need_explain (root->need, agent->facts ? agent->facts : "", here, sizeof here);
-    size_t length = (size_t)snprintf (text, size, "--need '%s' matches no host: this host has %s",
-                                      root->need, here);
+    const char *need = skip_absence (agent, root->need);
+    pxi_need_explain (need, agent->facts ? agent->facts : "", here, sizeof here);
+    size_t length =
+        (size_t)snprintf (text, size, "--need '%s' matches no host: this host has %s", need, here);
     if (there && length < size)
         snprintf (text + length, size - length, ", and the closest match, %s, has %s",
                   pxi_mail_name (agent, nearest), there);
@@ -183,6 +198,18 @@ static bool lacks_peers (pxi_agent *agent, pxi_agent_job *job)
     return true;
 }
 
+static void renew_why (pxi_agent *agent, pxi_root *root)
+{
+    char why[sizeof root->why];
+    if (pxi_clock_ns () < pxi_max (root->why_ns, root->started_ns) + PXI_SECOND)
+        return;
+    pxi_idle_explain_job (agent, root->id, why, sizeof why);
+    pthread_mutex_lock (&root->lock);
+    strcpy (root->why, why);
+    root->why_ns = pxi_clock_ns ();
+    pthread_mutex_unlock (&root->lock);
+}
+
 /* Tell people if a job waits for hosts. The owner may have paused the only one that fits: that ends by itself. */
 static void tell_waits (pxi_agent *agent, pxi_agent_job *job)
 {
@@ -201,14 +228,9 @@ static void tell_waits (pxi_agent *agent, pxi_agent_job *job)
         pxi_log (&agent->log, PX_LOG_WARNING, "cluster",
                  "job '%s' waits for hosts, which are busy or still starting",
                  job->root->full_name);
-    else if (lacks_resources)
-        pxi_log (&agent->log, PX_LOG_WARNING, "cluster",
-                 "job '%s' waits: the CPUs, memory or GPUs that its subtasks need are not free",
-                 job->root->full_name);
     else
-        pxi_log (&agent->log, PX_LOG_WARNING, "cluster",
-                 "job '%s' waits: hosts that match --need '%s' are busy, or paused by their owners",
-                 job->root->full_name, job->root->need);
+        pxi_log (&agent->log, PX_LOG_WARNING, "cluster", "job '%s' waits: %s", job->root->full_name,
+                 job->root->why);
 }
 
 /* Restore the best known branch number if the job has lost all the time that its trial may cost. */
@@ -289,6 +311,7 @@ void pxi_progress_alarm (pxi_agent *agent, void *unused)
                      pxi_clock_ns () > job->root->started_ns + PXI_SECOND;
         job->root->progress.redone = job->redone;
         pthread_mutex_unlock (&job->root->lock);
+        renew_why (agent, job->root);
         tell_waits (agent, job);
         pxi_summaries_announce (agent, job);
         end_slow_trial (agent, job);

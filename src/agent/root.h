@@ -108,6 +108,8 @@ typedef struct pxi_root {
     bool is_checked;                     /* by pxi_durability_check () */
     struct pxi_description *description; /* of px_job_report (); NULL = none */
     _Atomic uint64_t n_discarded;        /* of px_job_report () */
+    char why[PX_WHY_SIZE];               /* for px_job_why (), */
+    uint64_t why_ns;                     /* and when the loop has written it */
     px_bystander *bystanders;
     uint32_t n_bystanders;
     pxi_compared compared;

@@ -20,6 +20,7 @@
 #include "base/error.h"
 #include "base/number.h"
 #include "base/schedule.h"
+#include "base/print.h"
 #include "base/sized.h"
 #include "core/idle.h"
 #include "core/need.h"
@@ -443,6 +444,18 @@ px_err px_job_note_idle (px_job *job, px_idle_cause cause)
     if (!job || (uint32_t)cause >= PXI_IDLE_CAUSES)
         return PX_EINVAL;
     job->root->idle_cause = cause;
+    return PX_OK;
+}
+
+px_err px_job_why (px_job *job, char *text, size_t size)
+{
+    if (!job || !text || !size)
+        return PX_EINVAL;
+    if (!pxi_job_is_here (job))
+        return PX_ESTATE;
+    pthread_mutex_lock (&job->root->lock);
+    pxi_format (text, size, "%s", job->root->why);
+    pthread_mutex_unlock (&job->root->lock);
     return PX_OK;
 }
 

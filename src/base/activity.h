@@ -19,7 +19,8 @@ enum {
     PXI_INPUT_WORDS = 34,
     PXI_MISHAPS_MAX = 8,        /* last failures of tasks */
     PXI_MISHAP_TEXT_SIZE = 200, /* with the NUL */
-    PXI_NUMBERS_MAX = 16,       /* branch points */
+    PXI_MISHAP_SUMMARY_SIZE = 32,
+    PXI_NUMBERS_MAX = 16, /* branch points */
     PXI_NUMBER_NAME_SIZE = 64,
 };
 
@@ -52,6 +53,8 @@ typedef struct pxi_lane {
 typedef struct pxi_mishap {
     _Atomic uint64_t at_ms;
     _Atomic uint32_t task, attempt;
+    _Atomic uint64_t number; /* of px_task_show_unit_failure (), like `summary`; 0 = none */
+    char summary[PXI_MISHAP_SUMMARY_SIZE];
     char text[PXI_MISHAP_TEXT_SIZE];
 } pxi_mishap;
 

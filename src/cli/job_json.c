@@ -1,21 +1,13 @@
 #include "cli/job_json.h"
 
 #include "base/overhead.h"
-
-const char *job_json_state (px_job_state state)
-{
-    static const char *const words[] = {
-        [PX_JOB_WAITING] = "waiting", [PX_JOB_RUNNING] = "running",
-        [PX_JOB_LOST] = "lost",       [PX_JOB_DONE] = "done",
-        [PX_JOB_FAILED] = "failed",   [PX_JOB_CANCELLED] = "cancelled"};
-    return words[state];
-}
+#include "wire/description.h"
 
 json_t *job_json_info (const px_job_info *job)
 {
     json_t *object = json_pack (
         "{s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:s, s:i}", "id", job->id, "name", job->name,
-        "submitter", job->submitter, "state", job_json_state (job->state), "since",
+        "submitter", job->submitter, "state", pxi_job_state_word (job->state), "since",
         (json_int_t)job->submitted_s, "starts", (json_int_t)job->starts_s, "done",
         (json_int_t)job->subtasks_done, "known", (json_int_t)job->subtasks_known, "heirs",
         (json_int_t)job->n_heirs, "user", job->user, "priority", (int)job->priority);
@@ -24,7 +16,7 @@ json_t *job_json_info (const px_job_info *job)
                              json_pack ("{s:I, s:I, s:I, s:s?, s:I}", "every",
                                         (json_int_t)job->every_s, "next", (json_int_t)job->next_s,
                                         "last", (json_int_t)job->last_s, "last_state",
-                                        job->last_s ? job_json_state (job->last_state) : NULL,
+                                        job->last_s ? pxi_job_state_word (job->last_state) : NULL,
                                         "last_failures", (json_int_t)job->last_failed));
     return object;
 }

@@ -7,8 +7,6 @@
 #include <peerexec/attach.h>
 #include <peerexec/job.h>
 
-/* Return the word for a state, as "running". */
-const char *job_json_state (px_job_state state);
 json_t *job_json_info (const px_job_info *job);
 /* Return why a peer did not help with a job. */
 json_t *job_json_bystander (const char *peer, const char *cause, const char *why);

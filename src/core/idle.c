@@ -21,6 +21,7 @@ typedef struct outlook {
     uint64_t now_ns;
     px_idle_cause held;       /* why the core has no subtask that it may send */
     const pxi_subtask *sized; /* the next one that waits for resources; NULL = none */
+    uint32_t n_cpus;          /* as in pxi_idle_hints */
     bool may_send;
     bool is_crowded; /* peers that the job has not asked are probably busy, too */
 } outlook;
@@ -35,7 +36,7 @@ static bool is_at_number (const pxi_job *job)
 static outlook look (const pxi_core *core, uint64_t now_ns, const pxi_job *job,
                      const pxi_idle_hints *hints)
 {
-    outlook at = {core, job, now_ns, .held = hints->held};
+    outlook at = {core, job, now_ns, .held = hints->held, .n_cpus = hints->n_cpus};
     if (job->sized->n_queued)
         at.sized =
             pxi_sized_first (PXI_LIST_ENTRY (job->sized->queues.next, pxi_size_queue, base.in_job));
@@ -51,23 +52,47 @@ static outlook look (const pxi_core *core, uint64_t now_ns, const pxi_job *job,
 
 static px_idle_cause cause_of_size (const pxi_subtask *sized)
 {
-    return sized->spec.resources.lapse_s ? PX_IDLE_LEARNED : PX_IDLE_REQUESTED;
+    return sized && sized->spec.resources.lapse_s ? PX_IDLE_LEARNED : PX_IDLE_REQUESTED;
 }
 
-/* Return whether the next sized subtask would fit beside those of ours, if the peer had no other work. */
+/* The resources that tasks of this peer hold. */
+typedef struct holdings {
+    uint64_t cpus, memory_mib, gpus;
+} holdings;
+
+/* Add the attempts at a peer. Those without resources take one CPU. */
+static void add_holdings (holdings *to, const pxi_peer *peer, const pxi_resources *capacity)
+{
+    PXI_LIST_EACH_OF (const pxi_attempt_state, attempt, at_peer, &peer->away) {
+        const pxi_resources size = pxi_size_at (capacity, attempt->subtask->spec.resources);
+        to->cpus += pxi_max (size.cpus, 1);
+        to->memory_mib += size.memory_mib;
+        to->gpus += size.gpus;
+    }
+}
+
+static bool is_same_host (const pxi_peer_record *one, const pxi_peer_record *other)
+{
+    pxi_address moved = other->address;
+    moved.port = one->address.port;
+    return one == other || (moved.kind && pxi_address_same (&one->address, &moved));
+}
+
+/* Return whether the next sized subtask would fit beside those of ours, if the peer had no other work. The peers of a
+ * host reserve from the same CPUs, memory and GPUs, so our tasks at any of them count. */
 static bool fits_beside_ours (const outlook *at, const pxi_peer *peer,
                               const pxi_resources *capacity)
 {
-    const pxi_resources next = pxi_sized_at (at->core, at->sized, peer);
-    uint64_t cpus = next.cpus, memory_mib = next.memory_mib, gpus = next.gpus;
-    PXI_LIST_EACH_OF (const pxi_attempt_state, attempt, at_peer, &peer->away) {
-        const pxi_resources size = pxi_size_at (capacity, attempt->subtask->spec.resources);
-        cpus += pxi_max (size.cpus, 1);
-        memory_mib += size.memory_mib;
-        gpus += size.gpus;
+    const pxi_core *core = at->core;
+    const pxi_resources next = pxi_sized_at (core, at->sized, peer);
+    holdings ours = {.cpus = is_same_host (&peer->record, &core->self) ? at->job->sized->cpus : 0};
+    for (uint32_t i = 0; i < core->n_view; i++) {
+        if (core->view[i]->n_away && is_same_host (&peer->record, &core->view[i]->record))
+            add_holdings (&ours, core->view[i], capacity);
     }
-    return (!peer->n_away || cpus <= capacity->cpus) && memory_mib <= capacity->memory_mib &&
-           gpus <= capacity->gpus;
+    return (!ours.cpus || ours.cpus + next.cpus <= capacity->cpus) &&
+           ours.memory_mib + next.memory_mib <= capacity->memory_mib &&
+           ours.gpus + next.gpus <= capacity->gpus;
 }
 
 /* While large inputs fill the link, the peer's slots are leased to us, and it answers busy. */
@@ -106,30 +131,54 @@ static px_idle_cause cause_at (const outlook *at, const pxi_peer *peer)
     return at->held ? at->held : PX_IDLE_TRANSFER;
 }
 
+static void add_stall (pxi_idle *to, uint32_t cause, uint32_t n)
+{
+    to->slots[cause] += n;
+    to->n_stalled += n;
+    to->n_unstarted += cause == PX_IDLE_FETCHING ? 0 : n;
+}
+
 static void add_stalled (const outlook *at, const pxi_peer *peer, uint32_t n_held, pxi_idle *to)
 {
     PXI_LIST_EACH_OF (const pxi_attempt_state, attempt, at_peer, &peer->away) {
         if (!n_held || !(attempt->lacks_data || at->now_ns < attempt->stalled_ns))
             continue;
-        to->slots[attempt->lacks_data ? PX_IDLE_FETCHING : attempt->stall]++;
-        to->n_stalled++;
+        add_stall (to, attempt->lacks_data ? PX_IDLE_FETCHING : attempt->stall, 1);
         n_held--;
     }
 }
 
 /* The daemon of this host has the same CPUs as this peer, so only the slots of one of them count. */
+static bool has_slots_that_count (const pxi_core *core, const pxi_peer *peer)
+{
+    return !peer->leaving && pxi_peer_serves (&peer->record, core->self.id) &&
+           (!pxi_pick_is_neighbour (core, peer) || peer->record.flags & PXI_PEER_GUEST);
+}
+
+/* Return the slots of a peer that tasks of ours hold or have reserved. */
+static uint32_t count_taken (const pxi_peer *peer)
+{
+    holdings ours = {0};
+    add_holdings (&ours, peer, &(pxi_resources){.cpus = peer->record.slots});
+    return (uint32_t)pxi_min (ours.cpus, peer->record.slots);
+}
+
 static void add_peer (const outlook *at, const pxi_peer *peer, pxi_idle *to)
 {
     const pxi_peer_record *record = &peer->record;
-    if (peer->leaving || !pxi_peer_serves (record, at->core->self.id) ||
-        (pxi_pick_is_neighbour (at->core, peer) && !(record->flags & PXI_PEER_GUEST)))
-        return;
     const uint32_t n_held = pxi_min (peer->n_away, record->slots);
     const px_idle_cause cause = cause_at (at, peer);
     to->n_slots += cause == PX_IDLE_UNUSABLE ? n_held : record->slots;
     add_stalled (at, peer, n_held, to);
-    if (at->may_send || at->held)
-        to->slots[cause] += record->slots - n_held;
+    if (!at->may_send && !at->held)
+        return;
+    const uint32_t n_taken = cause == PX_IDLE_UNUSABLE ? n_held : count_taken (peer);
+    PXI_ASSERT (n_held <= n_taken);
+    to->slots[cause] += record->slots - n_taken;
+    to->slots[cause_of_size (at->sized)] += n_taken - n_held;
+    to->n_reserved += n_taken - n_held;
+    if (cause != PX_IDLE_UNUSABLE && record->id == pxi_guest_id (at->core->self.id))
+        to->n_capped = (uint32_t)pxi_above (at->n_cpus, record->slots);
 }
 
 static void add_own_slots (const outlook *at, pxi_idle *to)
@@ -144,10 +193,12 @@ static void add_own_slots (const outlook *at, pxi_idle *to)
         n_ours += pxi_pick_is_neighbour (core, core->view[i]) ? core->view[i]->n_away : 0;
     const uint32_t n_free = (uint32_t)pxi_above (core->self.slots, n_ours);
     to->n_slots += core->self.slots;
-    if (at->sized && !core->n_beside)
+    if (at->sized && !core->n_beside) {
         to->slots[cause_of_size (at->sized)] += n_free;
-    else if (at->may_send || at->held)
+        to->n_reserved += pxi_min (n_free, core->admission->n_extra);
+    } else if (at->may_send || at->held) {
         to->slots[PX_IDLE_BUSY] += pxi_min (n_free, core->n_beside);
+    }
 }
 
 pxi_idle pxi_core_idle (const pxi_core *core, uint64_t now_ns, pxi_job_id id,
@@ -160,8 +211,12 @@ pxi_idle pxi_core_idle (const pxi_core *core, uint64_t now_ns, pxi_job_id id,
         return idle;
     const outlook at = look (core, now_ns, job, hints);
     add_own_slots (&at, &idle);
-    for (uint32_t i = 0; i < core->n_view; i++)
-        add_peer (&at, core->view[i], &idle);
+    for (uint32_t i = 0; i < core->n_view; i++) {
+        if (has_slots_that_count (core, core->view[i]))
+            add_peer (&at, core->view[i], &idle);
+    }
+    add_stall (&idle, hints->deferred.cause,
+               pxi_min (hints->deferred.n, idle.n_slots - idle.n_stalled));
     idle.n_saturated = hints->is_saturated || hints->held == PX_IDLE_SUBMITTER;
     if (idle.n_saturated) {
         idle.slots[PX_IDLE_SUBMITTER] += idle.slots[PX_IDLE_TRANSFER];
@@ -171,6 +226,28 @@ pxi_idle pxi_core_idle (const pxi_core *core, uint64_t now_ns, pxi_job_id id,
     idle.n_unseen = job->nests ? idle.slots[PX_IDLE_BUSY] : 0;
     PXI_ASSERT (idle.n_stalled <= idle.n_slots);
     return idle;
+}
+
+uint32_t pxi_core_busy_peers (const pxi_core *core, uint64_t now_ns, pxi_job_id id,
+                              const pxi_idle_hints *hints, uint64_t *peers, uint32_t max)
+{
+    const pxi_job *job = pxi_job_find ((pxi_core *)core, id);
+    pxi_idle own = {.n_slots = 0};
+    uint32_t n = 0;
+    PXI_ASSERT (max > 0);
+    if (!job)
+        return 0;
+    const outlook at = look (core, now_ns, job, hints);
+    add_own_slots (&at, &own);
+    if (own.slots[PX_IDLE_BUSY])
+        peers[n++] = core->self.id;
+    for (uint32_t i = 0; i < core->n_view && n < max; i++) {
+        const pxi_peer *peer = core->view[i];
+        if (has_slots_that_count (core, peer) && cause_at (&at, peer) == PX_IDLE_BUSY &&
+            count_taken (peer) < peer->record.slots)
+            peers[n++] = peer->record.id;
+    }
+    return n;
 }
 
 void pxi_core_note_stall (pxi_core *core, uint64_t now_ns, uint64_t id, const pxi_stall *stall,

@@ -2,7 +2,8 @@ core_need_src = files('need.c') # also of peer-run
 core_src = core_need_src + files(
   'adapt.c', 'branch.c', 'bystander.c', 'core.c', 'cost.c', 'crashers.c', 'estimate.c', 'feed.c', 'fit.c',
   'forecast.c', 'idle.c', 'job.c', 'lease.c', 'permit.c', 'pick.c', 'place.c', 'queued.c', 'reserve.c', 'retry.c', 'sent.c',
-  'shared.c', 'shares.c', 'slots.c', 'straggler.c', 'subtree.c', 'timer.c', 'unable.c', 'verify.c', 'why.c', 'worker.c',
+  'shared.c', 'shares.c', 'slots.c', 'straggler.c', 'subtree.c', 'timer.c', 'unable.c', 'verify.c', 'why.c',
+  'why_text.c', 'worker.c',
   'admission/admit.c', 'admission/claims.c', 'admission/demand.c', 'admission/ledger.c', 'admission/queues.c',
   'data/data.c', 'data/hold.c', 'data/lineage.c', 'data/near.c', 'data/pinned.c', 'data/read.c', 'data/recipe.c',
   'data/relay.c', 'data/tracker.c',

@@ -157,7 +157,8 @@ void pxi_lanes_count (const pxi_thread *thread, const px_task *task)
 
 /* ---- rare things -------------------------------------------------------------------------------- */
 
-void pxi_lanes_failed (const px_task *task, uint32_t attempt, const char *message)
+void pxi_lanes_failed (const px_task *task, uint32_t attempt, uint64_t number, const char *summary,
+                       const char *message)
 {
     const pxi_thread *thread = task->fiber->thread;
     pxi_activity *table = thread->pool->config.activity;
@@ -174,6 +175,8 @@ void pxi_lanes_failed (const px_task *task, uint32_t attempt, const char *messag
     atomic_store (&mishap->at_ms, 0); /* not to be read meanwhile */
     atomic_store (&mishap->task, kind);
     atomic_store (&mishap->attempt, attempt);
+    atomic_store (&mishap->number, number);
+    snprintf (mishap->summary, sizeof mishap->summary, "%s", summary ? summary : "");
     snprintf (mishap->text, sizeof mishap->text, "%s", message);
     atomic_store (&mishap->at_ms, pxi_clock_ns () / PXI_MS);
     atomic_store (&table->n_mishaps, n + 1);

@@ -54,7 +54,8 @@ static inline void pxi_lanes_closes (pxi_thread *thread, pxi_open_branch *branch
 void pxi_lanes_count_branch (const pxi_thread *thread, pxi_open_branch *branch);
 void pxi_lanes_count (const pxi_thread *thread, const px_task *task);
 /* The task has failed. `message` is NULL if only others that it needs have. */
-void pxi_lanes_failed (const px_task *task, uint32_t attempt, const char *message);
+void pxi_lanes_failed (const px_task *task, uint32_t attempt, uint64_t number, const char *summary,
+                       const char *message);
 /* With the pool's lock: this branch number is in force at a branch point. */
 void pxi_lanes_number (const pxi_pool *pool, const char *name, int32_t number);
 

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <peerexec/report.h>
+
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/print.h"
@@ -154,7 +156,7 @@ static void describe_failure (px_task *task, px_err code)
     pxi_failures_append (&item->failures, &trouble->causes, 1);
     const bool is_declined = !item->owner && task->fiber->run->cannot; /* it runs elsewhere */
     if (code != PX_ECANCELLED && !is_declined)
-        pxi_lanes_failed (task, own.attempt, trouble->causes.n ? NULL : own.message);
+        pxi_lanes_failed (task, own.attempt, 0, NULL, trouble->causes.n ? NULL : own.message);
 }
 
 /* A cause, not the task's own message: most code says something of its own when a call fails. The function's name is
@@ -630,7 +632,13 @@ const void *px_shared (size_t *size)
 
 void px_task_show_failure (px_task *task, const char *message)
 {
-    pxi_lanes_failed (task, PXI_MISHAP_SHOWN, message);
+    pxi_lanes_failed (task, PXI_MISHAP_SHOWN, 0, NULL, message);
+}
+
+void px_task_show_unit_failure (px_task *task, uint64_t number, const char *summary,
+                                const char *message)
+{
+    pxi_lanes_failed (task, PXI_MISHAP_SHOWN, number, summary, message);
 }
 
 const char *px_task_peer_name (const px_task *task)

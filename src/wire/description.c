@@ -8,11 +8,12 @@
 #include "base/number.h"
 #include "base/print.h"
 #include "base/sized.h"
+#include "base/utf8.h"
 #include "wire/text.h"
 
 void pxi_description_line (char *to, size_t size, const char *from)
 {
-    pxi_text_clean (to, size - 1, from, strnlen (from, size - 1));
+    pxi_text_clean (to, size - 1, from, pxi_utf8_trim_end (from, strnlen (from, size - 1)));
     while ((to = strpbrk (to, "\n\t")))
         *to = '?';
 }
@@ -39,7 +40,8 @@ size_t pxi_task_report_fill (pxi_task_report *to, const px_report *report)
     pxi_description_line (ended->summary, sizeof ended->summary, report->error);
     const size_t size = pxi_min (report->detail_size, sizeof ended->detail - 1);
     const char *end = size ? report->detail + report->detail_size - size : "";
-    return head_size + pxi_text_clean (ended->detail, size, end, size);
+    const size_t n_cut = pxi_utf8_skip_start (end, size);
+    return head_size + pxi_text_clean (ended->detail, size, end + n_cut, size - n_cut);
 }
 
 /* Move the entries from index `at` on back by one, and return the free entry. The last one is dropped. */
@@ -67,6 +69,7 @@ void pxi_description_add (pxi_description *to, const pxi_task_error *ended)
 {
     pxi_task_usage task = ended->task;
     pxi_description_line (task.peer, sizeof task.peer, ended->task.peer);
+    to->run_max_ns = pxi_max (to->run_max_ns, task.run_ns);
     if (task.cpu_ns || task.memory_bytes)
         add_usage (to, &task);
     if (!ended->summary[0])
@@ -88,9 +91,43 @@ void pxi_description_add_running (pxi_description *to, const px_running *task)
     if (rank == PXI_DESCRIBED_MAX || task->run_ns < least_ns)
         return;
     pxi_task_running *added = insert (to->longest, sizeof *added, rank);
-    added->task = (pxi_task_usage){.number = task->number, .run_ns = task->run_ns};
+    *added = (pxi_task_running){.task = {.number = task->number, .run_ns = task->run_ns}};
     pxi_description_line (added->task.peer, sizeof added->task.peer, task->peer ? task->peer : "");
     pxi_description_line (added->input, sizeof added->input, task->input ? task->input : "");
+}
+
+/* The shortest tasks finish first, so they say nothing about the others until they are the large majority. */
+void pxi_description_mark_stragglers (pxi_description *to, uint64_t usual_ns)
+{
+    const uint64_t factor = 3, margin_ns = 2000000000;
+    const bool is_known = to->counts.done >= factor * pxi_max (to->running, 1);
+    for (pxi_task_running *at = to->longest; at < to->longest + PXI_DESCRIBED_MAX; at++)
+        at->is_straggler = is_known && at->task.run_ns > factor * usual_ns + margin_ns;
+}
+
+/* An application may cancel its job once it has all results. */
+px_job_state pxi_description_state (const pxi_description *of)
+{
+    const pxi_task_counts *counts = &of->counts;
+    const bool is_complete = of->is_reported && counts->is_total && counts->done == counts->known;
+    if (of->code == PX_ECANCELLED && !is_complete)
+        return PX_JOB_CANCELLED;
+    const bool has_error = of->code != PX_OK && of->code != PX_ECANCELLED;
+    return has_error || (counts->failed && counts->failed == counts->done) ? PX_JOB_FAILED
+                                                                           : PX_JOB_DONE;
+}
+
+void pxi_description_explain_end (pxi_description *to, const char *message)
+{
+    memset (to->busy, 0, sizeof to->busy);
+    if (pxi_description_state (to) != PX_JOB_FAILED)
+        message = "";
+    else if (to->code == PX_OK || to->code == PX_ECANCELLED)
+        message = to->counts.done == to->counts.known ? "all tasks have failed"
+                                                      : "all tasks that ran have failed";
+    else if (!message || !*message)
+        message = px_err_text ((px_err)to->code);
+    pxi_description_line (to->why, sizeof to->why, message);
 }
 
 void pxi_description_count (pxi_description *to, pxi_task_counts counts)

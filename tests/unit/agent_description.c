@@ -92,3 +92,43 @@ Test (description, keeps_the_longest_running_tasks_and_hides_their_input)
     cr_expect_eq (parsed.longest[0].task.run_ns, 9000000000);
     cr_expect_str_empty (parsed.longest[0].input);
 }
+
+Test (description, a_straggler_needs_a_large_majority_of_much_shorter_tasks)
+{
+    static const struct {
+        uint64_t done, running, run_s;
+        bool is_straggler;
+    } all[] = {{39, 1, 33, true}, {39, 1, 32, false}, {3, 1, 600, true}, {11, 4, 600, false}};
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+        made = (pxi_description){.counts.done = all[i].done, .running = all[i].running};
+        pxi_description_add_running (&made, &(px_running){1, all[i].run_s * 1000000000, "far", ""});
+        pxi_description_mark_stragglers (&made, UINT64_C (10000000000));
+        encode_and_parse (false);
+        cr_expect_eq (parsed.longest[0].is_straggler, all[i].is_straggler, "row %zu", i);
+    }
+}
+
+Test (description, an_ended_job_without_a_stored_reason_gets_its_state_and_one)
+{
+    static const struct {
+        px_err code;
+        uint64_t done, failed;
+        px_job_state state;
+    } all[] = {{PX_OK, 3, 0, PX_JOB_DONE},
+               {PX_OK, 3, 2, PX_JOB_DONE},
+               {PX_OK, 3, 3, PX_JOB_FAILED},
+               {PX_OK, 1, 1, PX_JOB_FAILED},
+               {PX_ECANCELLED, 3, 0, PX_JOB_DONE},
+               {PX_ECANCELLED, 3, 3, PX_JOB_FAILED},
+               {PX_ECANCELLED, 1, 1, PX_JOB_CANCELLED},
+               {PX_ENOBODY, 0, 0, PX_JOB_FAILED}};
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+        made = (pxi_description){.is_reported = true,
+                                 .counts = {3, all[i].done, all[i].failed, true},
+                                 .ended_s = 1,
+                                 .code = (uint64_t)all[i].code};
+        encode_and_parse (false);
+        cr_expect_eq (pxi_description_state (&parsed), all[i].state, "row %zu", i);
+        cr_expect_eq (*parsed.why != '\0', all[i].state == PX_JOB_FAILED, "row %zu", i);
+    }
+}

@@ -1,5 +1,5 @@
 /* The causes of idle slots. tests/cluster/tools/test_idle_causes.py plants them on real hosts. */
-#include "core/idle.h"
+#include "core/why.h"
 #include "core_rig.h"
 
 enum { WORKER = 11, WORKER_SLOTS = 4 };
@@ -34,7 +34,7 @@ static void expect_idle (const struct rig *rig, pxi_idle_hints hints, px_idle_ca
         cr_expect_eq (idle.slots[at], at == cause ? n : 0, "cause %u: %u", at, idle.slots[at]);
 }
 
-static const pxi_idle_hints NO_HINTS = {PX_IDLE_NONE, false, false};
+static const pxi_idle_hints NO_HINTS = {.held = PX_IDLE_NONE};
 
 Test (core_idle, a_job_without_waiting_tasks_has_only_the_cause_of_its_application)
 {
@@ -60,7 +60,13 @@ Test (core_idle, a_peer_that_keeps_a_reservation_is_busy)
     struct rig rig = rig_with_worker ();
     place (&rig, 8, PXI_BUSY);
     expect_idle (&rig, NO_HINTS, PX_IDLE_BUSY, WORKER_SLOTS);
-    pxi_core_why_job (rig.core, rig.now_ns, (pxi_job_id){ME, 1}, &NO_HINTS, why, sizeof why);
+    const pxi_holdup found =
+        pxi_core_job_holdup (rig.core, rig.now_ns, (pxi_job_id){ME, 1}, &NO_HINTS);
+    uint64_t busy[2];
+    cr_expect_eq (
+        pxi_core_busy_peers (rig.core, rig.now_ns, (pxi_job_id){ME, 1}, &NO_HINTS, busy, 2), 1);
+    cr_expect_eq (busy[0], WORKER);
+    pxi_holdup_print (&found, why, sizeof why);
     cr_expect_str_eq (
         why, "idle slots: 4, because hosts are busy with other work, or paused by their owners");
     rig_free (&rig);
@@ -98,4 +104,32 @@ Test (core_idle, a_stall_counts_only_held_slots_and_expires)
     step (&rig, (pxi_event){.kind = PXI_EV_FETCHING, .job = {ME, 1}, .peer = WORKER, .flag = true});
     expect_idle (&rig, hints, PX_IDLE_FETCHING, 1);
     rig_free (&rig);
+}
+
+Test (core_idle, a_task_that_awaits_a_deferred_answer_has_not_started)
+{
+    const pxi_idle_hints hints = {.is_exhausted = true,
+                                  .deferred = {.cause = PX_IDLE_OPTION, .n = 1}};
+    struct rig rig = rig_with_worker ();
+    place (&rig, 8, PXI_OFFER);
+    nothing_left (&rig);
+    expect_idle (&rig, hints, PX_IDLE_OPTION, 1);
+    cr_expect_eq (pxi_core_idle (rig.core, rig.now_ns, (pxi_job_id){ME, 1}, &hints).n_unstarted, 1);
+    rig_free (&rig);
+}
+
+Test (core_idle, each_code_and_each_cause_has_words)
+{
+    char text[PX_WHY_SIZE];
+    for (uint32_t cause = 0; cause < PXI_IDLE_ALL_CAUSES; cause++)
+        cr_expect_not_null (pxi_idle_explain (cause));
+    for (pxi_holdup_code code = PXI_HOLDUP_NONE; code < PXI_HOLDUP_CODES; code++) {
+        pxi_holdup_print (&(pxi_holdup){.code = code}, text, sizeof text);
+        cr_expect (*text && !strstr (text, "(null)"), "code %d", code);
+    }
+    pxi_holdup_print (
+        &(pxi_holdup){.code = PXI_HOLDUP_AWAY, .n = 1, .peer = "far", .age_ms = 840000}, text,
+        sizeof text);
+    cr_expect_str_eq (text,
+                      "waiting for subtasks to finish: 1; the oldest was sent to far 14 min ago");
 }

@@ -10,8 +10,12 @@
 #include "agent/failover/listing.h"
 #include "agent/json.h"
 #include "agent/users.h"
+#include "base/clock.h"
+#include "base/duration.h"
+#include "base/number.h"
 #include "cli/cluster.h"
 #include "common/files.h"
+#include "common/http/cluster.h"
 #include "cli/job_json.h"
 #include "cli/options.h"
 #include "cli/output.h"
@@ -21,6 +25,14 @@
 enum { EXIT_DONE = 0, EXIT_NOBODY = 1, EXIT_USAGE = 2 };
 enum { HEARSAY_MS = 200 }; /* for workers to ask the peer of a job that takes no connections */
 #define ASK_NS UINT64_C (1000000000)
+
+/* The jobs of the cluster. */
+struct answers {
+    pxi_listing listing;
+    struct cluster
+        cluster;     /* of the answers about activity, which say whose tasks fill the slots */
+    json_t *running; /* joined from `cluster` */
+};
 
 struct settings {
     struct asked asked;
@@ -93,19 +105,6 @@ static bool is_wanted (const struct settings *by, const px_job_info *job,
             pxi_listing_occurrence (job, series, &found));
 }
 
-/* Write a duration as a person would say it. */
-static void print_duration (uint64_t s, char *text, size_t size)
-{
-    static const struct {
-        const char *name;
-        uint64_t s;
-    } units[] = {{"d", 86400}, {"h", 3600}, {"min", 60}, {"s", 1}};
-    uint32_t i = 0;
-    while (units[i].s > 1 && s < 2 * units[i].s)
-        i++;
-    snprintf (text, size, "%" PRIu64 " %s", s / units[i].s, units[i].name);
-}
-
 static void print_count (uint64_t n, const char *what)
 {
     if (n)
@@ -120,16 +119,16 @@ static void print_schedule (const px_job_info *job)
     print_time (", next ", job->next_s);
     if (job->last_s) {
         print_time (", last ", job->last_s);
-        printf (" %s", job_json_state (job->last_state));
+        printf (" %s", pxi_job_state_word (job->last_state));
         print_count (job->last_failed, "failed");
     }
 }
 
 static void print_job (const px_job_info *job, const pxi_description *about, uint64_t now_s)
 {
-    char age[32] = "?", done[48] = "", state[64];
+    char age[PXI_DURATION_SIZE] = "?", done[48] = "";
     if (job->submitted_s)
-        print_duration (now_s > job->submitted_s ? now_s - job->submitted_s : 0, age, sizeof age);
+        pxi_duration_print (pxi_above (now_s, job->submitted_s) * 1000, age);
     const pxi_task_counts *counts = &about->counts;
     if (about->is_reported || counts->known > job->subtasks_known)
         snprintf (done, sizeof done, "%" PRIu64 "/%" PRIu64 "%s", counts->done, counts->known,
@@ -137,15 +136,15 @@ static void print_job (const px_job_info *job, const pxi_description *about, uin
     else if (job->subtasks_known)
         snprintf (done, sizeof done, "%" PRIu64 "/%" PRIu64, job->subtasks_done,
                   job->subtasks_known);
-    int size = snprintf (state, sizeof state, "%s", job_json_state (job->state));
-    if (job->state == PX_JOB_WAITING && job->starts_s > now_s) {
-        size += snprintf (state + size, sizeof state - (size_t)size, ", starts in ");
-        print_duration (job->starts_s - now_s, state + size, sizeof state - (size_t)size);
-    }
     printf ("%s %-24s %-16s %-12s %7s %13s %8" PRIu32 " %s", job->id, name_of (job),
             job->submitter[0] ? job->submitter : "?", job->user[0] ? job->user : "?", age, done,
-            job->n_heirs, state);
-    print_count (counts->failed, "failed");
+            job->n_heirs, pxi_job_state_word (job->state));
+    if (job->state == PX_JOB_WAITING && job->starts_s > now_s)
+        printf (", starts in %s", pxi_duration_print ((job->starts_s - now_s) * 1000, age));
+    if (job->state == PX_JOB_FAILED && *about->why)
+        printf (": %s", about->why);
+    else
+        print_count (counts->failed, "failed");
     if (job->state == PX_JOB_RUNNING && about->is_reported)
         print_count (about->queued, "queued");
     if (job->every_s)
@@ -153,10 +152,21 @@ static void print_job (const px_job_info *job, const pxi_description *about, uin
     putchar ('\n');
 }
 
-/* Return false if the job has no description. */
-static bool describe (const pxi_listing *listing, uint32_t index, pxi_description *to)
+static void take_activity (void *cluster, const char *address, const json_t *answer)
 {
+    cluster_take (cluster, address, answer, pxi_clock_ns () / PXI_MS);
+}
+
+/* Return false if the job has no description. The reason of a running job is the one that peer-top shows. */
+static bool describe (const struct answers *from, uint32_t index, pxi_description *to)
+{
+    const json_t *job;
+    const pxi_listing *listing = &from->listing;
     const bool is_described = pxi_description_read (pxi_listing_description (listing, index), to);
+    for (size_t i = 0; !to->ended_s && (job = json_array_get (from->running, i)); i++) {
+        if (!strcmp (text_of (job, "id"), pxi_listing_at (listing, index)->id))
+            pxi_description_line (to->why, sizeof to->why, text_of (job, "why"));
+    }
     for (size_t i = 0; i < PXI_DESCRIBED_MAX; i++) {
         if (*to->longest[i].input && !pxi_users_may_watch (pxi_listing_at (listing, index)->user))
             *to->longest[i].input = '\0';
@@ -165,14 +175,15 @@ static bool describe (const pxi_listing *listing, uint32_t index, pxi_descriptio
 }
 
 /* Return the number of jobs that were printed. */
-static size_t print_table (const pxi_listing *listing, const struct settings *settings)
+static size_t print_table (const struct answers *from, const struct settings *settings)
 {
+    const pxi_listing *listing = &from->listing;
     pxi_description about;
     uint32_t n_shown = 0;
     uint64_t now_s = (uint64_t)time (NULL);
     for (uint32_t i = 0; i < listing->n; i++) {
         const px_job_info *job = pxi_listing_at (listing, i);
-        describe (listing, i, &about);
+        describe (from, i, &about);
         if (!is_wanted (settings, job, &about))
             continue;
         if (n_shown++ == 0)
@@ -201,13 +212,14 @@ static void print_users (const json_t *users)
                 (double)slot_ms / 1000);
 }
 
-static size_t print_json (const pxi_listing *listing, const struct settings *settings)
+static size_t print_json (const struct answers *from, const struct settings *settings)
 {
+    const pxi_listing *listing = &from->listing;
     pxi_description about;
     json_t *jobs = json_array ();
     for (uint32_t i = 0; i < listing->n; i++) {
         const px_job_info *job = pxi_listing_at (listing, i);
-        const bool is_described = describe (listing, i, &about);
+        const bool is_described = describe (from, i, &about);
         if (!is_wanted (settings, job, &about))
             continue;
         json_t *info = job_json_info (job);
@@ -231,62 +243,78 @@ static void tell_mismatches (json_t *all)
                      text_of (json_object_iter_value (at), "why"));
 }
 
-int main (int argc, char **argv)
+static px_err ask (const struct settings *settings, struct answers *to, char *why)
 {
-    static struct settings settings;
-    static pxi_listing listing;
-    char why[PX_WHY_SIZE] = "";
-    int code;
-    if (!asked_read (&TABLE, argc, argv, &settings, &settings.asked, &code))
-        return code;
-    files_raise_limit ();
     json_t *mismatches = json_object ();
-    const pxi_status_question finished = {
-        .about = PXI_STATUS_FINISHED, .answer = pxi_listing_take_finished, .context = &listing};
-    const pxi_status_question question = {.next = settings.show || settings.all ? &finished : NULL,
-                                          .addresses = settings.asked.join.items,
-                                          .n_addresses = settings.asked.join.n,
-                                          .is_any_enough = settings.asked.is_any_enough,
-                                          .n_hints = settings.asked.n_hints,
-                                          .anchor = settings.asked.anchor,
+    const pxi_status_question activity = {
+        .about = PXI_STATUS_ACTIVITY, .answer = take_activity, .context = &to->cluster};
+    const pxi_status_question *last = settings->show || settings->json ? &activity : NULL;
+    const pxi_status_question finished = {.next = last,
+                                          .about = PXI_STATUS_FINISHED,
+                                          .answer = pxi_listing_take_finished,
+                                          .context = &to->listing};
+    const pxi_status_question question = {.next =
+                                              settings->show || settings->all ? &finished : last,
+                                          .addresses = settings->asked.join.items,
+                                          .n_addresses = settings->asked.join.n,
+                                          .is_any_enough = settings->asked.is_any_enough,
+                                          .n_hints = settings->asked.n_hints,
+                                          .anchor = settings->asked.anchor,
                                           .reach = true,
-                                          .key = settings.asked.key,
-                                          .transport = settings.asked.transport,
+                                          .key = settings->asked.key,
+                                          .transport = settings->asked.transport,
                                           .about = PXI_STATUS_JOBS,
                                           .timeout_ns = ASK_NS,
                                           .note_slow = cluster_note_slow,
                                           .mismatches = mismatches,
                                           .answer = pxi_listing_take,
-                                          .context = &listing};
+                                          .context = &to->listing};
     px_err err = pxi_status_collect (&question, NULL, NULL, why);
-    pxi_listing_join (&listing);
-    if (err == PX_OK && pxi_listing_has_hearsay (&listing)) {
-        pxi_listing_fini (&listing);
+    pxi_listing_join (&to->listing);
+    if (err == PX_OK && pxi_listing_has_hearsay (&to->listing)) {
+        pxi_listing_fini (&to->listing);
         poll (NULL, 0, HEARSAY_MS);
         err = pxi_status_collect (&question, NULL, NULL, why);
-        pxi_listing_join (&listing);
+        pxi_listing_join (&to->listing);
     }
     if (err == PX_OK)
         tell_mismatches (mismatches);
     json_decref (mismatches);
+    to->running = jobs_join (&to->cluster, pxi_clock_ns () / PXI_MS, &(uint32_t){0});
+    return err;
+}
+
+int main (int argc, char **argv)
+{
+    static struct settings settings;
+    static struct answers answers;
+    pxi_listing *listing = &answers.listing;
+    char why[PX_WHY_SIZE] = "";
+    int code;
+    if (!asked_read (&TABLE, argc, argv, &settings, &settings.asked, &code))
+        return code;
+    files_raise_limit ();
+    const px_err err = cluster_init (&answers.cluster) ? ask (&settings, &answers, why) : PX_ENOMEM;
     if (err != PX_OK) {
         output_tell ("peer-jobs: %s\n", *why ? why : px_err_text (err));
         return err == PX_EADDRESS || err == PX_ECONFIG ? EXIT_USAGE : EXIT_NOBODY;
     }
     size_t n_shown = 0;
     if (settings.json)
-        n_shown = print_json (&listing, &settings);
+        n_shown = print_json (&answers, &settings);
     else if (settings.users && !settings.show)
-        print_users (listing.users);
+        print_users (listing->users);
     else
-        n_shown = print_table (&listing, &settings);
-    if (listing.n_left_out || listing.is_out_of_memory)
+        n_shown = print_table (&answers, &settings);
+    if (listing->n_left_out || listing->is_out_of_memory)
         fprintf (
             stderr,
             "peer-jobs: the list is not complete: each peer reports at most %d jobs, and %" PRIu64
             " more exist\n",
-            PXI_ROSTER_MAX, listing.n_left_out);
-    pxi_listing_fini (&listing);
+            PXI_ROSTER_MAX, listing->n_left_out);
+    pxi_listing_fini (listing);
+    json_decref (answers.running);
+    cluster_fini (&answers.cluster);
     if (n_shown || !settings.show)
         return EXIT_DONE;
     output_tell ("peer-jobs: --show: no job has this name or id; list all jobs with 'peer-jobs "

@@ -7,7 +7,7 @@
 
 void failures_write (const struct top *top, struct text *text)
 {
-    char age[16];
+    char age[PXI_DURATION_SIZE];
     json_t *failures = failures_join (&top->cluster, top->jobs, top->finished, top->now_ms),
            *failure;
     text_section (text, 2, "FAILED TASK\vPEER\v>AGO\v>ATTEMPT\f");
@@ -19,7 +19,7 @@ void failures_write (const struct top *top, struct text *text)
         uint64_t at_ms = number_of (failure, "at_ms");
         if (top_wants (top, name) || top_wants (top, peer) || top_wants (top, job))
             text_row (text, "%s\v%s\v%s\v%lld\f%s", is_unnamed && *job ? job : name, peer,
-                      top_age (top->now_ms > at_ms ? top->now_ms - at_ms : 0, age),
+                      pxi_duration_print_age (top->now_ms > at_ms ? top->now_ms - at_ms : 0, age),
                       top_number (failure, "attempts"), text_of (failure, "message"));
     }
     json_decref (failures);
@@ -100,14 +100,15 @@ static json_t *join_gone (const struct top *top)
 
 static void write_gone (const struct top *top, struct text *text)
 {
-    char age[16];
+    char age[PXI_DURATION_SIZE];
     json_t *all = join_gone (top);
     text_section (text, 0, "GONE\vADDRESS\v>LAST SEEN\v>RESTARTS\vHOW");
     for (void *at = json_object_iter (all); at; at = json_object_iter_next (all, at)) {
         const json_t *gone = json_object_iter_value (at);
         if (top_wants (top, text_of (gone, "name")))
             text_row (text, "%s\v%s\v%s\v%lld\v%s", text_of (gone, "name"),
-                      text_of (gone, "address"), top_age (number_of (gone, "heard_ms_ago"), age),
+                      text_of (gone, "address"),
+                      pxi_duration_print_age (number_of (gone, "heard_ms_ago"), age),
                       top_number (gone, "restarts"),
                       is_set (gone, "left") ? "left the cluster" : "stopped responding");
     }
@@ -164,16 +165,17 @@ static void write_attributes (const struct top *top, const json_t *peer, struct 
 /* Write how long the peer expected each task to take, and how long the task took. */
 static void write_costs (const struct top *top, const json_t *peer, struct text *text)
 {
+    char expected[PXI_DURATION_SIZE], actual[PXI_DURATION_SIZE];
     const json_t *cost;
     for (size_t i = 0; (cost = json_array_get (json_object_get (peer, "costs"), i)); i++) {
         long long n = top_number (cost, "n");
         bool is_wanted =
             top_wants (top, text_of (peer, "name")) || top_wants (top, text_of (cost, "task"));
         if (n > 0 && is_wanted)
-            text_row (text, "%s\v%s\v%lld\v%.3f\v%.3f\v%lld\v%.2f", text_of (peer, "name"),
+            text_row (text, "%s\v%s\v%lld\v%s\v%s\v%lld\v%.2f", text_of (peer, "name"),
                       text_of (cost, "task"), n,
-                      (double)top_number (cost, "expected_us") / (double)n / 1e3,
-                      (double)top_number (cost, "real_us") / (double)n / 1e3,
+                      top_mean (number_of (cost, "expected_us") / (uint64_t)n, expected),
+                      top_mean (number_of (cost, "real_us") / (uint64_t)n, actual),
                       top_number (cost, "real_bytes") / n,
                       (double)top_number (cost, "quality_permille") / 1e3);
     }
@@ -189,7 +191,7 @@ void details_write (const struct top *top, struct text *text)
     text_section (text, 0, "PEER\vATTRIBUTE");
     for (size_t i = 0; (peer = json_array_get (top->answers, i)); i++)
         write_attributes (top, peer, text);
-    text_section (text, 0, "PEER\vTASK\v>RUNS\v>EXPECTED ms\v>ACTUAL ms\v>RESULT BYTES\v>ACT/EXP");
+    text_section (text, 0, "PEER\vTASK\v>RUNS\v>EXPECTED\v>ACTUAL\v>RESULT BYTES\v>ACT/EXP");
     for (size_t i = 0; (peer = json_array_get (top->answers, i)); i++)
         write_costs (top, peer, text);
 }
@@ -204,6 +206,7 @@ void glossary_write (struct text *text)
         {"subtask", "a unit of work; DONE is finished/total (? = total unknown)"},
         {"QUEUED", "tasks that have not started"},
         {"LONGEST", "the tasks of a job that have been running longest, and their input"},
+        {"straggler", "a task that has run far longer than all finished ones; it may hang"},
         {"MEMORY", "memory that tasks have reserved; likewise CPUS and GPUS"},
         {"PEAK", "peak memory of one task; use it to choose peer-run --memory"},
         {"LEFT", "estimated time until the job finishes"},

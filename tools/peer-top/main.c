@@ -142,6 +142,7 @@ static px_err ask (const struct settings *settings, struct top *top, char *why)
     json_object_clear (top->details);
     px_err err = pxi_status_collect (&question, NULL, NULL, why);
     top->now_ms = pxi_clock_ns () / PXI_MS;
+    cluster_forget (&top->cluster, top->now_ms);
     json_decref (top->jobs);
     json_decref (top->finished);
     top->jobs = jobs_join (&top->cluster, top->now_ms, &top->n_jobs_cut);
@@ -286,7 +287,6 @@ static int show_live (const struct settings *settings, struct top *top)
             output_tell_lines ("\npeer-top: %s\n", *why ? why : px_err_text (err));
             return is_usage (err) ? EXIT_USAGE : EXIT_NOBODY;
         }
-        cluster_forget (&top->cluster, top->now_ms);
     }
     return EXIT_DONE;
 }

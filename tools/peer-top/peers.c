@@ -126,12 +126,12 @@ static void write_silent (const struct top *top, struct text *text)
 {
     json_t *silent = find_silent (top);
     for (void *at = json_object_iter (silent); at; at = json_object_iter_next (silent, at)) {
-        char age[16], why[64];
+        char age[PXI_DURATION_SIZE], why[64];
         const json_t *peer = json_object_iter_value (at);
         const char *address = text_of (peer, "address");
         bool is_lost = is_set (peer, "unresponsive");
         snprintf (why, sizeof why, "unresponsive, last seen %s ago",
-                  top_age (number_of (peer, "heard_ms_ago"), age));
+                  pxi_duration_print_age (number_of (peer, "heard_ms_ago"), age));
         if ((is_lost || (top->reaches && !is_set (peer, "leaving"))) && !differs (top, peer) &&
             top_wants (top, text_of (peer, "name")))
             text_row (text, "%s\v?\f%s%s%s", text_of (peer, "name"),

@@ -56,18 +56,10 @@ json_t *top_sorted (const json_t *array, const char *name,
     return sorted;
 }
 
-const char *top_age (uint64_t ms, char text[16])
+const char *top_mean (uint64_t us, char text[PXI_DURATION_SIZE])
 {
-    double seconds = (double)ms / 1000;
-    if (seconds < 100)
-        snprintf (text, 16, "%.0f s", seconds);
-    else if (seconds < 6000)
-        snprintf (text, 16, "%.0f min", seconds / 60);
-    else if (seconds < 48 * 3600)
-        snprintf (text, 16, "%.1f h", seconds / 3600);
-    else
-        snprintf (text, 16, "%.0f d", seconds / 86400);
-    return text;
+    snprintf (text, PXI_DURATION_SIZE, "%u us", (unsigned)us);
+    return us >= 2000 ? pxi_duration_print ((us + 500) / 1000, text) : us ? text : "";
 }
 
 const char *top_bytes (uint64_t bytes, char text[16])

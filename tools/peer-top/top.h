@@ -4,6 +4,7 @@
 
 #include <jansson.h>
 
+#include "base/duration.h"
 #include "common/http/cluster.h"
 #include "peer-top/rows.h"
 
@@ -38,8 +39,8 @@ const char *top_kind (const struct top *top, const json_t *object);
 json_t *top_sorted (const json_t *array, const char *name,
                     double (*order) (const struct top *top, const json_t *item),
                     const struct top *top);
-/* Write a time as people say it: 12 s, 3.5 min, 2.1 h, 4 d. */
-const char *top_age (uint64_t ms, char text[16]);
+/* Write a mean run time, which may be below a millisecond; nothing for 0. */
+const char *top_mean (uint64_t us, char text[PXI_DURATION_SIZE]);
 /* Write a number of bytes: 512M, 3.1G; nothing for 0. */
 const char *top_bytes (uint64_t bytes, char text[16]);
 

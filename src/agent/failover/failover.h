@@ -177,8 +177,6 @@ uint32_t pxi_roster_read (pxi_agent *agent, pxi_roster_entry *entries, uint32_t 
 pxi_roster_entry pxi_roster_of (pxi_agent *agent, const pxi_agent_job *job);
 /* Describe a job whose root or outcome is here. False: nothing is known. */
 bool pxi_roster_describe (pxi_agent *agent, pxi_job_id job, pxi_description *to);
-/* Keep the details of the errors of a job that has ended here. Its outcome has none. */
-void pxi_roster_keep_details (pxi_agent *agent, pxi_job_id job, const pxi_description *ended);
 /* Return an array, described in agent/monitor/status.h. */
 struct json_t *pxi_roster_report (pxi_agent *agent, bool with_details, uint64_t *n_left_out);
 

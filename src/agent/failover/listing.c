@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/description.h"
 #include "agent/json.h"
 #include "agent/monitor/status.h"
 #include "base/number.h"
@@ -36,6 +37,16 @@ static const struct {
     {"failed", PX_JOB_FAILED}, {"done", PX_JOB_DONE},
 };
 enum { N_PARTS = sizeof parts / sizeof *parts };
+
+uint32_t pxi_listing_weigh (const char *has, px_job_state *state)
+{
+    uint32_t weight = N_PARTS;
+    while (weight && strcmp (parts[weight - 1].name, has) != 0)
+        weight--;
+    if (weight && state)
+        *state = parts[weight - 1].state;
+    return weight;
+}
 
 /* ---- taking ---------------------------------------------------------------------------------- */
 
@@ -101,27 +112,22 @@ static void take_description (pxi_listed_job *to, json_t *description)
 static void take_job (pxi_listing *listing, pxi_job_id id, const char *part, const json_t *entry)
 {
     pxi_listed_job *added = new_entry (listing);
-    for (uint32_t i = 0; added && i < N_PARTS; i++) {
-        if (strcmp (part, parts[i].name) != 0)
-            continue;
-        added->weight = i + 1;
-        added->info.state = parts[i].state;
-        added->info.n_heirs = strcmp (part, "keeps") == 0;
-        pxi_id_print (id, 0, added->info.id);
-        copy_text (added->info.name, sizeof added->info.name, text_of (entry, "name"));
-        copy_text (added->info.submitter, sizeof added->info.submitter,
-                   text_of (entry, "submitter"));
-        added->info.submitted_s = number_of (entry, "since");
-        added->info.starts_s = number_of (entry, "starts");
-        added->info.subtasks_done = number_of (entry, "done");
-        added->info.subtasks_known = number_of (entry, "known");
-        copy_text (added->info.user, sizeof added->info.user, text_of (entry, "user"));
-        added->info.priority = (int32_t)json_integer_value (json_object_get (entry, "priority"));
-        if (parts[i].state < PX_JOB_LOST)
-            take_schedule (&added->info, entry);
-        take_description (added, json_object_get (entry, "description"));
-        listing->n++;
-    }
+    if (!added || !(added->weight = pxi_listing_weigh (part, &added->info.state)))
+        return;
+    added->info.n_heirs = strcmp (part, "keeps") == 0;
+    pxi_id_print (id, 0, added->info.id);
+    copy_text (added->info.name, sizeof added->info.name, text_of (entry, "name"));
+    copy_text (added->info.submitter, sizeof added->info.submitter, text_of (entry, "submitter"));
+    added->info.submitted_s = number_of (entry, "since");
+    added->info.starts_s = number_of (entry, "starts");
+    added->info.subtasks_done = number_of (entry, "done");
+    added->info.subtasks_known = number_of (entry, "known");
+    copy_text (added->info.user, sizeof added->info.user, text_of (entry, "user"));
+    added->info.priority = (int32_t)json_integer_value (json_object_get (entry, "priority"));
+    if (added->info.state < PX_JOB_LOST)
+        take_schedule (&added->info, entry);
+    take_description (added, json_object_get (entry, "description"));
+    listing->n++;
 }
 
 static void take_roster (pxi_listing *listing, const json_t *roster)
@@ -257,6 +263,15 @@ static void join (px_job_info *to, const px_job_info *from)
         to->submitted_s = from->submitted_s;
 }
 
+/* An outcome has only the code of the root task, which succeeds even if all commands of its job fail. */
+static void settle_state (pxi_listed_job *job)
+{
+    pxi_description about;
+    if (job->info.state >= PX_JOB_DONE && pxi_description_read (job->description, &about) &&
+        about.ended_s)
+        job->info.state = pxi_description_state (&about);
+}
+
 void pxi_listing_join (pxi_listing *listing)
 {
     uint32_t n = 0;
@@ -274,6 +289,8 @@ void pxi_listing_join (pxi_listing *listing)
         }
     }
     listing->n = n;
+    for (uint32_t i = 0; i < n; i++)
+        settle_state (&jobs[i]);
     qsort (jobs, n, sizeof *jobs, by_age);
 }
 

@@ -21,6 +21,9 @@ typedef struct pxi_listing {
     struct json_t *users; /* as of pxi_listing_add_users (); NULL = no peer has answered */
 } pxi_listing;
 
+/* Return how much a peer's word for what it has of a job counts, from 1; 0 = the word is unknown. Also write the state
+ * that the word stands for, unless `state` is NULL. */
+uint32_t pxi_listing_weigh (const char *has, px_job_state *state);
 /* Take the answer of a peer to a question about jobs: for pxi_status_question.answer, with the listing as context. */
 void pxi_listing_take (void *listing, const char *address, const struct json_t *answer);
 /* The same for PXI_STATUS_FINISHED, afterwards: add the jobs that have ended without a stored outcome. */

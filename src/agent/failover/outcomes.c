@@ -48,10 +48,8 @@ static pxi_bytes *complete_chain (pxi_agent *agent, const pxi_agent_job *job, ui
     if (ended) {
         pxi_description_end (agent, job, code, &chain, ended);
         /* A root that has stopped in favour of another peer's does not end the job. */
-        if (pxi_core_root (agent->core, job->id).runs) {
+        if (pxi_core_root (agent->core, job->id).runs)
             pxi_summaries_publish (agent, job, ended, begun_ns);
-            pxi_roster_keep_details (agent, job->id, ended);
-        }
         chain.description = text = pxi_description_print (ended, false);
     }
     pxi_bytes *made = pxi_chain_encode (&chain);

@@ -26,8 +26,11 @@ static uint32_t read_outcome (const pxi_bytes *frame, pxi_last_run *last)
         return 0;
     const uint32_t next_s = chain.next_s;
     pxi_description *ended = malloc (sizeof *ended);
-    if (ended && pxi_description_parse (chain.description, ended))
+    if (ended && pxi_description_parse (chain.description, ended)) {
         last->n_failed = (uint32_t)pxi_min (ended->counts.failed, UINT32_MAX);
+        if (last->code == PX_OK && pxi_description_state (ended) == PX_JOB_FAILED)
+            last->code = PX_EFAILED;
+    }
     free (ended);
     pxi_chain_fini (&chain);
     return next_s;

@@ -35,7 +35,6 @@
 #define CLOSING_NS (200 * PXI_MS)    /* time that a transport may need to close */
 #define LOST_NS (3600 * PXI_SECOND)
 enum { RECORDS_MAX = 2 * PXI_KEPT_ROOTS_MAX };
-enum { DETAILED_MAX = 32 }; /* finished jobs whose errors keep their details */
 
 typedef struct record {
     pxi_list in_agent;
@@ -45,7 +44,6 @@ typedef struct record {
     char name[PXI_FULL_NAME_SIZE];
     pxi_submitter submitter;
     pxi_roster_terms terms;
-    char *detailed; /* final description with details, as JSON; NULL = the outcome has all */
     /* the peer that this one worked for, until it is gone; and when the work ended */
     uint64_t master, closed_ns;
     uint64_t lost_ns; /* time when the master went silent; 0 = it has not */
@@ -58,7 +56,6 @@ static void record_free (pxi_agent *agent, record *gone)
 {
     pxi_list_remove (&gone->in_agent);
     agent->lasting->n_records--;
-    free (gone->detailed);
     free (gone);
 }
 
@@ -351,32 +348,15 @@ uint32_t pxi_roster_read (pxi_agent *agent, pxi_roster_entry *entries, uint32_t 
     return n;
 }
 
-void pxi_roster_keep_details (pxi_agent *agent, pxi_job_id job, const pxi_description *ended)
-{
-    uint32_t n = 0;
-    record *noted = ended->errors[0].summary[0] ? find (agent, job) : NULL, *oldest = NULL;
-    if (!noted)
-        return;
-    PXI_LIST_EACH_OF (record, at, in_agent, &agent->lasting->records) {
-        if (at->detailed && n++ == 0)
-            oldest = at;
-    }
-    if (oldest && n >= DETAILED_MAX) {
-        free (oldest->detailed);
-        oldest->detailed = NULL;
-    }
-    free (noted->detailed);
-    noted->detailed = pxi_description_print (ended, true);
-}
-
 /* Another run of the root may have made the outcome: then the details here are not about it. */
-static bool describe_outcome (const record *of, const pxi_bytes *outcome, pxi_description *to)
+static bool describe_outcome (const pxi_agent *agent, pxi_job_id job, const pxi_bytes *outcome,
+                              pxi_description *to)
 {
     uint32_t code;
     pxi_chain chain;
     if (!pxi_outcome_chain (outcome, &code, &chain))
         return false;
-    const bool is_described = (pxi_description_parse (of->detailed, to) && to->code == code) ||
+    const bool is_described = (pxi_finished_describe (agent, job, to) && to->code == code) ||
                               pxi_description_parse (chain.description, to);
     pxi_chain_fini (&chain);
     return is_described;
@@ -393,7 +373,7 @@ bool pxi_roster_describe (pxi_agent *agent, pxi_job_id id, pxi_description *to)
     const record *known = find (agent, id);
     const pxi_bytes *outcome =
         pxi_blobs_get (&agent->blobs, pxi_core_outcome (agent->core, id)).first;
-    if (known && outcome && describe_outcome (known, outcome, to))
+    if (known && outcome && describe_outcome (agent, id, outcome, to))
         return true;
     const pxi_job_id owner = pxi_sheets_owner (agent, id);
     if (!pxi_same_job (owner, id)) {
@@ -441,7 +421,7 @@ json_t *pxi_roster_report (pxi_agent *agent, bool with_details, uint64_t *n_left
     pxi_roster_entry *entries = malloc (PXI_ROSTER_MAX * sizeof *entries);
     uint32_t n = pxi_roster_read (agent, entries, entries ? PXI_ROSTER_MAX : 0);
     uint32_t n_told = !entries ? 0 : n < PXI_ROSTER_MAX ? n : PXI_ROSTER_MAX;
-    uint32_t details_left = with_details ? 2 * DETAILED_MAX : 0; /* so that the answer fits */
+    uint32_t details_left = with_details ? 2 * PXI_DETAILED_MAX : 0; /* so that the answer fits */
     pxi_description *description = malloc (sizeof *description);
     for (uint32_t i = 0; i < n_told; i++) {
         json_t *object = tell (&entries[i]);

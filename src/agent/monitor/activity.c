@@ -49,9 +49,7 @@ static void read_jobs (pxi_agent *agent, pxi_activity_look *look)
         const pxi_agent_job *job = pxi_jobs_find (agent, entries[i].job);
         read->entry = entries[i];
         read->owner = pxi_sheets_owner (agent, entries[i].job);
-        const pxi_idle_hints hints = pxi_idle_hints_of (agent, entries[i].job);
-        pxi_core_why_job (agent->core, pxi_clock_ns (), entries[i].job, &hints, read->why,
-                          sizeof read->why);
+        pxi_idle_explain_job (agent, entries[i].job, read->why, sizeof read->why);
         pxi_bystanders_read (agent, job ? job->root : NULL, read->bystanders,
                              sizeof read->bystanders);
     }
@@ -75,7 +73,7 @@ static void read_descriptions (pxi_agent *agent, pxi_activity_look *look)
     }
     free (description);
     if (look->since_ms <= agent->look->finished_ms)
-        look->finished = pxi_summaries_finished (agent);
+        look->finished = pxi_finished_recent (agent);
 }
 
 static void read_sheets (pxi_agent *agent, pxi_activity_look *look)

@@ -304,6 +304,8 @@ static json_t *write_failures (const writer *to)
             {"job_id", pxi_report_job_id (failure->owner)}, {"peer", json_string (look->head.name)},
             {"attempts", number (is_shown ? 1 : failure->attempt + 1)},
             {"shown", is_shown ? json_true () : NULL}, {"message", json_string (failure->message)},
+            {"unit", failure->number ? number (failure->number) : NULL},
+            {"summary", failure->number ? json_string (failure->summary) : NULL},
             {"at_ms", number (failure->at_ms)});
         if (!append (list, item, &left))
             break;

@@ -7,6 +7,7 @@
 #include "agent/loop.h"
 #include "agent/reload.h"
 #include "agent/state.h"
+#include "base/duration.h"
 
 enum { LINES_MAX = 20 /* for each list, which may have thousands of entries */ };
 
@@ -20,27 +21,13 @@ static bool is_set (const json_t *object, const char *name)
     return json_is_true (json_object_get (object, name));
 }
 
-/* Write a duration in the unit that people would use. */
-static const char *duration (long long ms, char to[32])
-{
-    static const struct {
-        long long ms;
-        const char *unit;
-    } units[] = {{86400000, "days"}, {3600000, "h"}, {60000, "min"}, {1000, "s"}, {1, "ms"}};
-    size_t i = 0;
-    while (i + 1 < sizeof units / sizeof *units && ms < 2 * units[i].ms)
-        i++;
-    snprintf (to, 32, "%lld %s", ms / units[i].ms, units[i].unit);
-    return to;
-}
-
 static void say_head (pxi_log_sink *log, const json_t *peer)
 {
-    char age[32];
+    char age[PXI_DURATION_SIZE];
     const json_t *stats = json_object_get (peer, "stats");
     pxi_log (log, PX_LOG_NOTICE, "state", "%s at %s, version %s, up for %s", text_of (peer, "name"),
              text_of (peer, "address")[0] ? text_of (peer, "address") : "no address",
-             text_of (peer, "version"), duration (number (peer, "age_ms"), age));
+             text_of (peer, "version"), pxi_duration_print (number_of (peer, "age_ms"), age));
     pxi_log (
         log, PX_LOG_NOTICE, "state",
         "%lld of %lld slots in use; jobs: %lld; subtasks waiting: %lld, on other peers: %lld, "
@@ -55,35 +42,36 @@ static void say_head (pxi_log_sink *log, const json_t *peer)
 
 static void say_peer (pxi_log_sink *log, const json_t *peer)
 {
-    char heard[32];
+    char heard[PXI_DURATION_SIZE];
     const char *state = is_set (peer, "unresponsive") ? "silent"
                         : is_set (peer, "leaving")    ? "leaving"
                                                       : "responding";
     pxi_log (log, PX_LOG_NOTICE, "state", "peer %s at %s: %s, last seen %s ago; slots: %lld%s%s",
              text_of (peer, "name"),
              text_of (peer, "address")[0] ? text_of (peer, "address") : "no address", state,
-             duration (number (peer, "heard_ms_ago"), heard), number (peer, "slots"),
+             pxi_duration_print (number_of (peer, "heard_ms_ago"), heard), number (peer, "slots"),
              is_set (peer, "worker") ? "; runs subtasks for this peer" : "",
              is_set (peer, "master") ? "; sends subtasks to this peer" : "");
 }
 
 static void say_job (pxi_log_sink *log, const json_t *job)
 {
-    char age[32];
+    char age[PXI_DURATION_SIZE];
     const char *task = text_of (job, "task"), *bystanders = text_of (job, "bystanders");
     pxi_log (log, PX_LOG_NOTICE, "state",
              "job '%s': active for %s; slots: %lld; subtasks waiting: %lld%s%s",
-             task[0] ? task : text_of (job, "module"), duration (number (job, "age_ms"), age),
-             number (job, "slots"), number (job, "surplus"), bystanders[0] ? "; " : "", bystanders);
+             task[0] ? task : text_of (job, "module"),
+             pxi_duration_print (number_of (job, "age_ms"), age), number (job, "slots"),
+             number (job, "surplus"), bystanders[0] ? "; " : "", bystanders);
 }
 
 static void say_run (pxi_log_sink *log, const json_t *run)
 {
-    char age[32];
+    char age[PXI_DURATION_SIZE];
     const char *master = text_of (run, "master_name");
     pxi_log (log, PX_LOG_NOTICE, "state", "running %s for peer %s, for %s so far",
              text_of (run, "task"), master[0] ? master : "itself",
-             duration (number (run, "age_ms"), age));
+             pxi_duration_print (number_of (run, "age_ms"), age));
 }
 
 static void say_all (pxi_log_sink *log, const json_t *array, const char *what,

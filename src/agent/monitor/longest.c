@@ -10,6 +10,7 @@
 #include "agent/state.h"
 #include "base/clock.h"
 #include "base/number.h"
+#include "base/utf8.h"
 #include "wire/text.h"
 
 enum { ATTEMPTS_MAX = 4096 };
@@ -25,7 +26,8 @@ static void add (pxi_description *to, px_running task, const void *input, size_t
         task.input = end + (*end == ' ');
     } else if (to->is_reported) {
         return;
-    } else if (strlen (head) + 1 >= size && pxi_text_valid (head, strlen (head))) {
+    } else if (strlen (head) + 1 >= size &&
+               pxi_text_valid (head, pxi_utf8_trim_end (head, strlen (head)))) {
         task.input = head;
     }
     pxi_description_add_running (to, &task);

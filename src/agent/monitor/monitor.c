@@ -16,7 +16,7 @@ bool pxi_look_init (pxi_agent *agent)
         return false;
     pxi_list_init (&agent->look->sheets.all);
     pxi_list_init (&agent->look->summaries);
-    pxi_list_init (&agent->look->archive);
+    pxi_list_init (&agent->look->finished);
     pxi_list_init (&agent->look->all_asked_tasks);
     pxi_map_init (&agent->look->asked_tasks, PXI_ASKED_TASKS_MAX, agent->config.seed);
     pxi_map_init (&agent->look->traced_sent, PXI_TRACED_SENT_MAX, agent->config.seed);
@@ -37,6 +37,7 @@ void pxi_look_fini (pxi_agent *agent)
     pxi_idle_fini (agent);
     pxi_sheets_fini (agent);
     pxi_summaries_fini (agent);
+    pxi_finished_fini (agent);
     free (agent->look->backlog.sources);
     pxi_why_fini (agent);
     pxi_tracing_fini (agent);

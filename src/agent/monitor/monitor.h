@@ -15,6 +15,7 @@
 
 typedef struct pxi_sheet pxi_sheet;
 
+enum { PXI_DETAILED_MAX = 32 /* finished jobs whose errors keep their details */ };
 enum { PXI_LANES_MAX = 256 /* of a sheet: further threads tell nothing */ };
 
 /* Return false if out of memory. */
@@ -32,7 +33,10 @@ uint64_t pxi_backlog_collect (pxi_agent *agent, uint64_t deadline_ns);
 /* longest.c: add the running subtasks of a job whose root runs here to its description. */
 void pxi_longest_describe (pxi_agent *agent, const pxi_agent_job *job, pxi_description *to);
 
-/* ---- summaries.c: descriptions of jobs that run elsewhere, or have ended --------------------- */
+/* finished.c: copy the description of a finished job, with details if this peer still has them; false = none. */
+bool pxi_finished_describe (const pxi_agent *agent, pxi_job_id job, pxi_description *to);
+
+/* ---- summaries.c: descriptions of jobs that run elsewhere, and the ends of jobs -------------- */
 
 /* Send the description of a job whose root runs here to a peer that has asked. */
 void pxi_summaries_send (pxi_agent *agent, pxi_link link, const pxi_agent_job *job);

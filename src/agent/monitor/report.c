@@ -35,6 +35,7 @@
 #include "base/disk.h"
 #include "base/file.h"
 #include "base/print.h"
+#include "core/why.h"
 #include "store/locator.h"
 #include "wire/id.h"
 #include "wire/text.h"
@@ -408,13 +409,20 @@ static void find_full_disk (pxi_agent *agent, pxi_report_head *head)
     }
 }
 
-/* Put a trouble of the host before the core's explanation. */
-static void add_trouble (char why[PX_WHY_SIZE], const char *trouble, const char *reason)
+/* Write the troubles of the host, and then the core's explanation. */
+static void explain (const pxi_agent *agent, uint64_t now_ns, pxi_report_head *head)
 {
-    char rest[PX_WHY_SIZE] = "";
-    if (strcmp (why, "nothing waits") != 0)
-        pxi_format (rest, sizeof rest, "; %s", why);
-    pxi_format (why, PX_WHY_SIZE, "%s: %s%s", trouble, reason, rest);
+    char rest[sizeof head->why];
+    pxi_printer to = {head->why, sizeof head->why, 0};
+    const pxi_holdup holdup = pxi_core_holdup (agent->core, now_ns);
+    if (head->full_disk[0])
+        pxi_print (&to, "disk full: %s", head->full_disk);
+    if (agent->host->why && !head->guest)
+        pxi_print (&to, "%spaused: %s", to.needed ? "; " : "", agent->host->why);
+    head->is_held_up = to.needed || holdup.code != PXI_HOLDUP_NONE;
+    pxi_holdup_print (&holdup, rest, sizeof rest);
+    if (!to.needed || holdup.code != PXI_HOLDUP_NONE)
+        pxi_print (&to, "%s%s", to.needed ? "; " : "", rest);
 }
 
 void pxi_report_read (pxi_agent *agent, pxi_report_head *head)
@@ -441,13 +449,9 @@ void pxi_report_read (pxi_agent *agent, pxi_report_head *head)
     snprintf (head->address, sizeof head->address, "%s", pxi_mail_address (agent));
     pxi_agent_read_stats (agent, &head->stats);
     head->n_users = pxi_users_read (agent, head->users, PXI_USERS_TOLD);
-    pxi_core_why (agent->core, now_ns, head->why, sizeof head->why);
-    if (agent->host->why && !head->guest)
-        add_trouble (head->why, "paused", agent->host->why);
     if (!head->guest)
         find_full_disk (agent, head);
-    if (head->full_disk[0])
-        add_trouble (head->why, "disk full", head->full_disk);
+    explain (agent, now_ns, head);
 }
 
 json_t *pxi_report_begin (const pxi_report_head *head)
@@ -461,9 +465,9 @@ json_t *pxi_report_begin (const pxi_report_head *head)
         {"files_short", json_boolean (head->files_short)}, {"guest", json_boolean (head->guest)},
         {"slots", number (head->stats.slots)}, {"slots_used", number (head->stats.slots_used)},
         {"stats", make_stats (&head->stats)}, {"links", number (head->links)},
-        {"why", json_string (head->why)}, {"host", json_string (head->where.host)},
-        {"host_id", id_text (head->where.host_id)}, {"user", json_string (head->where.user)},
-        {"shares_host", json_boolean (head->shares_host)},
+        {"why", json_string (head->why)}, {"held_up", json_boolean (head->is_held_up)},
+        {"host", json_string (head->where.host)}, {"host_id", id_text (head->where.host_id)},
+        {"user", json_string (head->where.user)}, {"shares_host", json_boolean (head->shares_host)},
         {"full_disk", json_string (head->full_disk)},
         {"resources", make_resources (&head->resources)},
         {"users", make_users (head->users, head->n_users)});
@@ -550,7 +554,7 @@ pxi_bytes *pxi_report_make (pxi_agent *agent, const pxi_bytes *question, bool is
         return pxi_report_pack (errors, PXI_STATUS_SIZE_MAX);
     if (is_about (question, PXI_STATUS_FINISHED))
         return pxi_report_pack (
-            PXI_SET (pxi_summaries_history (agent, is_trusted), {"id", id_text (agent->id)}),
+            PXI_SET (pxi_finished_history (agent, is_trusted), {"id", id_text (agent->id)}),
             PXI_STATUS_SIZE_MAX);
     const bool is_about_jobs = is_about (question, PXI_STATUS_JOBS);
     return pxi_report_pack (is_about_jobs ? make_roster (agent, is_alone, is_trusted)

@@ -45,6 +45,7 @@ typedef struct pxi_report_head {
     uint32_t n_users;
     pxi_user_usage users[PXI_USERS_TOLD];
     char why[PX_WHY_SIZE];
+    bool is_held_up;     /* `why` names an obstacle */
     char full_disk[128]; /* a directory of the peer whose disk is full; "" = none */
 } pxi_report_head;
 

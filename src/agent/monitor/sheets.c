@@ -11,6 +11,7 @@
 #include "agent/state.h"
 #include "base/clock.h"
 #include "base/tsan.h"
+#include "base/utf8.h"
 #include "wire/text.h"
 
 enum {
@@ -95,16 +96,19 @@ static void read_failures (pxi_agent *agent, pxi_sheet *sheet)
     for (uint32_t i = n - n_new; i != n; i++) {
         pxi_mishap *mishap = &sheet->table->mishaps[i % PXI_MISHAPS_MAX];
         uint32_t task = atomic_load (&mishap->task);
-        char text[PXI_MISHAP_TEXT_SIZE];
+        char text[PXI_MISHAP_TEXT_SIZE], summary[PXI_MISHAP_SUMMARY_SIZE];
         pxi_failure_note failure = {.job = sheet->job,
                                     .owner = sheet->owners.all[0].job,
                                     .attempt = atomic_load (&mishap->attempt),
+                                    .number = atomic_load (&mishap->number),
                                     .at_ms = atomic_load (&mishap->at_ms)};
         memcpy (text, mishap->text, sizeof text);
+        memcpy (summary, mishap->summary, sizeof summary);
+        pxi_description_line (failure.summary, sizeof failure.summary, summary);
         if (task < sheet->n_names)
             memcpy (failure.task, sheet->names[task], sizeof failure.task);
         pxi_text_clean (failure.message, sizeof failure.message - 1, text,
-                        strnlen (text, sizeof text - 1));
+                        pxi_utf8_trim_end (text, strnlen (text, sizeof text - 1)));
         if (failure.at_ms && failure.at_ms <= pxi_clock_ns () / PXI_MS)
             add_failure (&agent->look->sheets, &failure);
     }

@@ -35,14 +35,37 @@ enum {
 /* Sequence numbers of PXI_STATUS between agents. The values are on the wire. */
 enum { PXI_MONITOR_SUMMARY = 1, PXI_MONITOR_BACKLOG_ASK = 2, PXI_MONITOR_BACKLOG = 3 };
 
+/* ---- finished.c ------------------------------------------------------------------------------ */
+
+typedef struct pxi_finished_head {
+    pxi_job_id job;
+    uint64_t ended_ms; /* when this peer learned of the end */
+    char user[PX_USER_SIZE], name[PX_JOB_NAME_SIZE];
+    bool is_presumed; /* its submitter does not respond, but may come back */
+} pxi_finished_head;
+
+typedef void pxi_described_fn (void *context, pxi_job_id job, const pxi_description *description);
+
+/* Keep a job in place of an earlier record of it. Takes `entry`, which has no details. */
+void pxi_finished_add (pxi_agent *agent, const pxi_finished_head *head, struct json_t *entry,
+                       const pxi_description *description);
+void pxi_finished_remove (pxi_agent *agent, pxi_job_id job);
+/* Return NULL if the job is not known. */
+const pxi_finished_head *pxi_finished_find (const pxi_agent *agent, pxi_job_id job);
+/* Call `visit` for each recent job, with its description in `buffer`. */
+void pxi_finished_visit (const pxi_agent *agent, pxi_description *buffer, pxi_described_fn *visit,
+                         void *context);
+/* Return `finished` of an answer about activity (agent/monitor/status.h). */
+struct json_t *pxi_finished_recent (const pxi_agent *agent);
+/* Return an answer to PXI_STATUS_FINISHED. */
+struct json_t *pxi_finished_history (const pxi_agent *agent, bool with_details);
+void pxi_finished_fini (pxi_agent *agent);
+
 /* ---- summaries.c, backlog.c ------------------------------------------------------------------ */
 
 void pxi_summaries_receive (pxi_agent *agent, const pxi_bytes *body);
-/* Return `finished` and `descriptions` of agent/monitor/status.h. The latter has the jobs whose id has this prefix. */
-struct json_t *pxi_summaries_finished (const pxi_agent *agent);
+/* Return `descriptions` of an answer to PXI_STATUS_ERRORS, for the jobs whose id has this prefix. */
 struct json_t *pxi_summaries_errors (pxi_agent *agent, const char *prefix, bool with_details);
-/* Return an answer to PXI_STATUS_FINISHED. */
-struct json_t *pxi_summaries_history (const pxi_agent *agent, bool with_details);
 void pxi_summaries_fini (pxi_agent *agent);
 
 typedef struct pxi_backlog_source {
@@ -105,8 +128,9 @@ typedef struct pxi_failure_note {
     char task[PXI_FULL_NAME_SIZE];
     pxi_job_id job, owner;
     uint32_t attempt;
-    uint64_t at_ms; /* 0 = its job has succeeded after all */
-    char message[PXI_MISHAP_TEXT_SIZE];
+    uint64_t at_ms;  /* 0 = its job has succeeded after all */
+    uint64_t number; /* of its unit; 0 = none */
+    char summary[PXI_MISHAP_SUMMARY_SIZE], message[PXI_MISHAP_TEXT_SIZE];
 } pxi_failure_note;
 
 typedef struct pxi_sheets {
@@ -253,8 +277,8 @@ struct pxi_look {
     pxi_errands answers;      /* to questions about the activity */
     uint32_t n_answers;       /* that are not given yet */
     pxi_sheets sheets;
-    pxi_list summaries, archive;
-    uint64_t n_evicted;     /* jobs for which the archive had no room */
+    pxi_list summaries, finished;
+    uint64_t n_evicted;     /* finished jobs for which there was no room */
     uint64_t throttled_ns;  /* time up to which the allowance for short jobs is used */
     uint64_t n_unpublished; /* short jobs since the last published one */
     uint64_t finished_ms;   /* last change among those of finished jobs */

@@ -23,7 +23,7 @@
  * descriptions {job id: description} of running and finished jobs with errors. Only a trusted link gets details. */
 #define PXI_STATUS_ERRORS "errors"
 /* The body of a question whose answer has only id, `finished` (see below) and finished_left_out. That list goes back as
- * far as outcomes are kept. It may name a job twice, once with details if the link is trusted. */
+ * far as outcomes are kept. Its descriptions have details if the link is trusted. */
 #define PXI_STATUS_FINISHED "finished"
 /* Behind it may stand a list of removed hosts (store/removals.h), which the peer merges into its own. The answer begins
  * as the usual one, and has peers, gone [{name, address}], removed (its list), and saved (that list is on disk). */
@@ -70,7 +70,7 @@ enum {
  *                quality_permille (median of real over expected run time), samples, low_us, usual_us,
  *                high_us (of the next one of the size met last, here)}]
  *   links      number
- *   why        one sentence: why what waits does not move
+ *   why        one sentence: why what waits does not move; held_up is false if it names no obstacle
  * Ids are decimal strings: they do not fit a JSON number.
  *
  * An answer about jobs has name, id, peers (only with address, streams, unresponsive and leaving), and:
@@ -103,8 +103,8 @@ enum {
  *                since then come again.
  *   owners     for each bar of `lanes`, its job even if that has ended: a place in `job_ids`, from 1; 0 = not known
  *   lanes_cut  true = some bars did not fit
- *   failures   [{kind, job, job_id, peer, attempts, message, at_ms, shown (by px_task_show_failure ())}] of tasks
- *                here, the newest first, at most 32
+ *   failures   [{kind, job, job_id, peer, attempts, message, at_ms, shown (by px_task_show_failure ()), unit and
+ *                summary (by px_task_show_unit_failure ())}] of tasks here, the newest first, at most 32
  *   gone       members of the last day that are not there: [{name, address, heard_ms_ago, left (true = it has said so),
  *                restarts (since this peer has met it)}], the latest first, at most 32
  *   memory     {total_bytes, available_bytes, jobs_bytes (resident, of executor processes and what they have started)}

@@ -1,8 +1,7 @@
-/* Copies of the descriptions of jobs whose root does not run here: it runs at a peer that monitors may be unable to
- * reach, or it has ended.
+/* Copies of the descriptions of jobs whose root runs at another peer, which monitors may be unable to reach.
  *
  * The peer of a root sends a summary when a worker asks on behalf of a monitor, and to the daemons when the job ends.
- * A daemon then logs a line, and archives the summary without its details. A job that would die with its application
+ * A daemon then logs a line, and keeps the job among the finished ones. A job that would die with its application
  * is also announced while it runs, at growing intervals. A summary may be lost, and lives in memory only. */
 #include <inttypes.h>
 #include <jansson.h>
@@ -22,7 +21,7 @@
 #include "wire/id.h"
 
 enum {
-    SUMMARIES_MAX = 32, /* of running jobs, and as many of finished ones */
+    SUMMARIES_MAX = 32, /* of running jobs */
     RECEIVERS_MAX = 32,
     SUMMARY_SIZE_MAX = 32 << 10,
 };
@@ -44,26 +43,7 @@ typedef struct summary {
     pxi_description description;
 } summary;
 
-/* An entry of `finished` as text, which takes a thirtieth of the memory of a summary. */
-typedef struct archived {
-    pxi_list in_agent; /* the latest comes first */
-    uint64_t received_ms;
-    char user[PX_USER_SIZE], name[PX_JOB_NAME_SIZE];
-    uint32_t n_later; /* jobs with the same user and name */
-    char text[];
-} archived;
-
 /* ---- finished jobs --------------------------------------------------------------------------- */
-
-/* As in peer-jobs, failed tasks do not change the state. An application may cancel its job once it has all results. */
-static const char *state_of (const pxi_description *of)
-{
-    const bool is_complete =
-        of->is_reported && of->counts.is_total && of->counts.done == of->counts.known;
-    if (of->code == PX_ECANCELLED && !is_complete)
-        return "cancelled";
-    return of->code != PX_OK && of->code != PX_ECANCELLED ? "failed" : "done";
-}
 
 static json_t *encode (const summary *of, bool with_details)
 {
@@ -73,12 +53,6 @@ static json_t *encode (const summary *of, bool with_details)
                     {"run_ms", json_integer ((json_int_t)of->run_ms)},
                     {"lost", json_integer ((json_int_t)of->n_lost)},
                     {"description", pxi_description_json (&of->description, with_details)});
-}
-
-static json_t *encode_finished (const summary *of, bool with_details)
-{
-    return PXI_SET (encode (of, with_details), {"state", json_string (state_of (&of->description))},
-                    {"ended_ms", json_integer ((json_int_t)of->received_ms)});
 }
 
 /* All texts of a summary are single lines without control characters, and none has the arguments of a task. */
@@ -98,68 +72,42 @@ static void log_end (pxi_agent *agent, const summary *of)
              "%s '%s' (%s): %s%s, user %s, duration %.1f s, tasks done: %" PRIu64
              ", failures: %" PRIu64 ", lost attempts: %" PRIu64 ", unused hosts: %s%s",
              of->is_tied ? "lost" : "finished", about->name[0] ? about->name : of->task, id,
-             state_of (about), error, of->user[0] ? of->user : "?", (double)of->run_ms / 1000,
-             about->counts.done, about->counts.failed, of->n_lost,
+             pxi_job_state_word (pxi_description_state (about)), error,
+             of->user[0] ? of->user : "?", (double)of->run_ms / 1000, about->counts.done,
+             about->counts.failed, of->n_lost,
              of->unused[0]      ? of->unused
              : about->unused[0] ? about->unused
                                 : "none",
              skipped);
 }
 
-/* Return whether a job that has ended at this time is still listed by peer-jobs. */
-static bool is_listed (const pxi_agent *agent, uint64_t ended_ms)
+/* An application knows how its own jobs have ended, so they leave no line in its log. */
+static void finish (pxi_agent *agent, const summary *of)
 {
-    const uint64_t kept_ns = agent->config.outcomes_ns ? agent->config.outcomes_ns : PXI_OUTCOME_NS;
-    return pxi_clock_ns () / PXI_MS - ended_ms <= kept_ns / PXI_MS;
+    const pxi_description *about = &of->description;
+    const px_job_state state = pxi_description_state (about);
+    const pxi_finished_head *known = pxi_finished_find (agent, of->job);
+    const bool is_news = !known || known->is_presumed;
+    if (is_news && state == PX_JOB_DONE && !about->counts.failed)
+        pxi_sheets_forget_failures (agent, of->job, about->is_reported);
+    if (is_news && !agent->config.guest && of->job.origin != agent->id)
+        log_end (agent, of);
+    pxi_finished_head head = {
+        .job = of->job, .ended_ms = of->received_ms, .is_presumed = of->is_tied};
+    strcpy (head.user, of->user);
+    strcpy (head.name, about->name);
+    json_t *entry =
+        PXI_SET (encode (of, false), {"state", json_string (pxi_job_state_word (state))},
+                 {"ended_ms", json_integer ((json_int_t)head.ended_ms)});
+    pxi_finished_add (agent, &head, entry, about);
 }
 
-/* As with summaries, a job that runs again and again displaces only its own earlier runs. */
-static void archive (pxi_agent *agent, const summary *of)
-{
-    uint32_t n = 0;
-    pxi_bytes *text = pxi_report_pack (encode_finished (of, false), SUMMARY_SIZE_MAX);
-    archived *added = text ? calloc (1, sizeof *added + pxi_bytes_size (text) + 1) : NULL;
-    archived *spare = added;
-    if (added)
-        memcpy (added->text, pxi_bytes_data (text), pxi_bytes_size (text));
-    pxi_bytes_release (text);
-    if (!added)
-        return;
-    added->received_ms = of->received_ms;
-    strcpy (added->user, of->user);
-    strcpy (added->name, of->description.name);
-    PXI_LIST_EACH_OF (archived, at, in_agent, &agent->look->archive) {
-        at->n_later += strcmp (at->name, added->name) == 0 && strcmp (at->user, added->user) == 0;
-        spare = at->n_later >= spare->n_later ? at : spare;
-        n++;
-    }
-    pxi_list_add_first (&agent->look->archive, &added->in_agent);
-    if (n < PXI_ROSTER_MAX)
-        return;
-    archived *oldest = PXI_LIST_ENTRY (pxi_list_last (&agent->look->archive), archived, in_agent);
-    const bool is_early = is_listed (agent, oldest->received_ms);
-    spare = is_early ? spare : oldest;
-    agent->look->n_evicted = is_early ? agent->look->n_evicted + 1 : 0;
-    pxi_list_remove (&spare->in_agent);
-    free (spare);
-}
-
-/* ---- keeping --------------------------------------------------------------------------------- */
-
-static bool has_ended (const summary *of)
-{
-    return of->description.ended_s != 0;
-}
+/* ---- running jobs ---------------------------------------------------------------------------- */
 
 static void drop (summary *gone)
 {
     pxi_list_remove (&gone->in_agent);
     free (gone);
-}
-
-static bool is_expired (const summary *of)
-{
-    return pxi_clock_ns () / PXI_MS - of->received_ms > PXI_FINISHED_KEPT_MS;
 }
 
 static summary *find (const pxi_agent *agent, pxi_job_id job)
@@ -168,51 +116,27 @@ static summary *find (const pxi_agent *agent, pxi_job_id job)
                           pxi_same_job (at->job, job));
 }
 
-/* Return how readily a summary is given up: by the number of finished jobs with its user and name. So a periodic job,
- * or a loop in a script, displaces only its own earlier runs. */
-static uint32_t redundancy (const pxi_agent *agent, const summary *of)
-{
-    uint32_t n = 1;
-    PXI_LIST_EACH_OF (const summary, at, in_agent, &agent->look->summaries)
-        n += has_ended (of) && has_ended (at) && strcmp (at->user, of->user) == 0 &&
-             strcmp (at->description.name, of->description.name) == 0;
-    return is_expired (of) ? UINT32_MAX : n;
-}
-
-/* An application knows how its own jobs have ended. */
-static void note_end (pxi_agent *agent, const summary *of)
-{
-    if (!strcmp (state_of (&of->description), "done") && !of->description.counts.failed)
-        pxi_sheets_forget_failures (agent, of->job, of->description.is_reported);
-    if (agent->config.guest || of->job.origin == agent->id)
-        return;
-    log_end (agent, of);
-    archive (agent, of);
-}
-
-/* Takes the summary. */
+/* Takes the summary, which replaces the last one of its job. */
 static void keep (pxi_agent *agent, summary *added)
 {
-    uint32_t n = 0, most = 0;
-    summary *known = find (agent, added->job), *spare = NULL;
+    uint32_t n = 0;
+    summary *known = find (agent, added->job);
     added->received_ms = pxi_clock_ns () / PXI_MS;
-    const bool is_repeated = known && has_ended (known) && !known->is_tied;
-    if (has_ended (added) && !is_repeated)
-        note_end (agent, added);
-    if (has_ended (added) || (known && has_ended (known)))
-        agent->look->finished_ms = added->received_ms;
-    PXI_LIST_EACH_OF (summary, at, in_agent, &agent->look->summaries) {
-        const uint32_t score =
-            at != known && has_ended (at) == has_ended (added) ? redundancy (agent, at) : 0;
-        n += score > 0;
-        spare = score > most ? at : spare;
-        most = score > most ? score : most;
-    }
-    pxi_list_add_last (&agent->look->summaries, &added->in_agent);
     if (known)
         drop (known);
-    if (spare && n >= SUMMARIES_MAX)
-        drop (spare);
+    if (added->description.ended_s) {
+        finish (agent, added);
+        free (added);
+        return;
+    }
+    const pxi_finished_head *ended = pxi_finished_find (agent, added->job);
+    if (ended && ended->is_presumed)
+        pxi_finished_remove (agent, added->job);
+    pxi_list_add_last (&agent->look->summaries, &added->in_agent);
+    PXI_LIST_EACH (link, &agent->look->summaries)
+        n++;
+    if (n > SUMMARIES_MAX)
+        drop (PXI_LIST_ENTRY (pxi_list_first (&agent->look->summaries), summary, in_agent));
 }
 
 bool pxi_summaries_describe (const pxi_agent *agent, pxi_job_id job, pxi_description *to)
@@ -220,39 +144,47 @@ bool pxi_summaries_describe (const pxi_agent *agent, pxi_job_id job, pxi_descrip
     const summary *found = find (agent, job);
     if (found)
         *to = found->description;
-    return found != NULL;
+    return found || pxi_finished_describe (agent, job, to);
 }
 
 /* Return a job of this peer that was running when it was announced last; NULL = none. */
-static const summary *find_tied (const pxi_agent *agent, uint64_t peer)
+static summary *find_tied (const pxi_agent *agent, uint64_t peer)
 {
-    return PXI_LIST_FIND (const summary, at, in_agent, &agent->look->summaries,
-                          at->is_tied && !has_ended (at) && at->job.origin == peer);
+    return PXI_LIST_FIND (summary, at, in_agent, &agent->look->summaries,
+                          at->is_tied && at->job.origin == peer);
+}
+
+static void presume_lost (pxi_agent *agent, summary *lost)
+{
+    char why[PXI_REASON_SIZE];
+    pxi_description *about = &lost->description;
+    lost->run_ms += pxi_clock_ns () / PXI_MS - lost->received_ms;
+    about->ended_s = pxi_agent_submitter (agent).unix_s;
+    about->code = PX_ELOST;
+    about->running = about->queued = 0;
+    memset (about->longest, 0, sizeof about->longest);
+    pxi_format (why, sizeof why,
+                "its submitter %s has stopped responding: it was killed or suspended, or its host "
+                "is down",
+                lost->submitter);
+    pxi_description_explain_end (about, why);
+    pxi_list_remove (&lost->in_agent);
+    keep (agent, lost);
 }
 
 /* If the submitter was only cut off, its next summary corrects this one. */
 void pxi_summaries_look (pxi_agent *agent, const pxi_peer_look *looks, uint32_t n)
 {
     for (const pxi_peer_look *look = looks; look < looks + n; look++) {
-        const summary *running;
-        summary *lost;
+        summary *running;
         while (look->unresponsive && !look->leaving &&
-               (running = find_tied (agent, look->record.id)) && (lost = malloc (sizeof *lost))) {
-            *lost = *running;
-            lost->run_ms += pxi_clock_ns () / PXI_MS - lost->received_ms;
-            lost->description.ended_s = pxi_agent_submitter (agent).unix_s;
-            lost->description.code = PX_ELOST;
-            lost->description.running = lost->description.queued = 0;
-            memset (lost->description.longest, 0, sizeof lost->description.longest);
-            keep (agent, lost);
-        }
+               (running = find_tied (agent, look->record.id)))
+            presume_lost (agent, running);
     }
 }
 
 void pxi_summaries_fini (pxi_agent *agent)
 {
-    PXI_LIST_EACH_OF_SAFE (archived, at, in_agent, &agent->look->archive)
-        free (at);
     PXI_LIST_EACH_OF_SAFE (summary, at, in_agent, &agent->look->summaries)
         free (at);
 }
@@ -427,62 +359,40 @@ void pxi_summaries_end_root (pxi_agent *agent, pxi_root *root, uint32_t code,
 
 /* ---- for monitors ---------------------------------------------------------------------------- */
 
-json_t *pxi_summaries_finished (const pxi_agent *agent)
-{
-    json_t *list = json_array ();
-    PXI_LIST_EACH_OF (const summary, at, in_agent, &agent->look->summaries) {
-        if (has_ended (at) && !is_expired (at))
-            json_array_insert_new (list, 0, encode_finished (at, false));
-    }
-    return list;
-}
+/* An answer to PXI_STATUS_ERRORS. */
+typedef struct errors {
+    json_t *by_id;
+    const char *prefix;
+    bool with_details;
+} errors;
 
-json_t *pxi_summaries_history (const pxi_agent *agent, bool with_details)
+static void add_errors (void *context, pxi_job_id job, const pxi_description *description)
 {
-    json_t *list = json_array ();
-    uint64_t n_left_out = agent->look->n_evicted;
-    size_t size = 2 * SUMMARIES_MAX * SUMMARY_SIZE_MAX;
-    PXI_LIST_EACH_OF (const summary, at, in_agent, &agent->look->summaries) {
-        if (has_ended (at) && (!is_expired (at) || is_listed (agent, at->received_ms)))
-            json_array_insert_new (list, 0, encode_finished (at, with_details));
-    }
-    PXI_LIST_EACH_OF (const archived, at, in_agent, &agent->look->archive) {
-        size += strlen (at->text);
-        if (!is_listed (agent, at->received_ms))
-            n_left_out = 0; /* the archive has room again */
-        else if (size < PXI_STATUS_SIZE_MAX)
-            json_array_append_new (list, json_loads (at->text, 0, NULL));
-        else
-            n_left_out++;
-    }
-    return PXI_SET (json_object (), {"finished", list},
-                    {"finished_left_out", json_integer ((json_int_t)n_left_out)});
-}
-
-static void add_errors (json_t *by_id, const char *prefix, pxi_job_id job,
-                        const pxi_description *description, bool with_details)
-{
+    const errors *to = context;
     char id[PXI_ID_SIZE];
     pxi_id_print (job, 0, id);
-    if (description->errors[0].summary[0] && strncmp (id, prefix, strlen (prefix)) == 0 &&
-        json_object_size (by_id) < PXI_STATUS_SIZE_MAX / SUMMARY_SIZE_MAX)
-        json_object_set_new (by_id, id, pxi_description_json (description, with_details));
+    if (description->errors[0].summary[0] && strncmp (id, to->prefix, strlen (to->prefix)) == 0 &&
+        json_object_size (to->by_id) < PXI_STATUS_SIZE_MAX / SUMMARY_SIZE_MAX)
+        json_object_set_new (to->by_id, id, pxi_description_json (description, to->with_details));
 }
 
 json_t *pxi_summaries_errors (pxi_agent *agent, const char *prefix, bool with_details)
 {
-    json_t *by_id = json_object ();
+    errors found = {json_object (), prefix, with_details};
     pxi_description *description = malloc (sizeof *description);
+    if (!description)
+        return found.by_id;
     PXI_LIST_EACH_OF (const summary, at, in_agent, &agent->look->summaries) {
-        if (!is_expired (at))
-            add_errors (by_id, prefix, at->job, &at->description, with_details);
+        if (pxi_clock_ns () / PXI_MS - at->received_ms <= PXI_FINISHED_KEPT_MS)
+            add_errors (&found, at->job, &at->description);
     }
+    pxi_finished_visit (agent, description, add_errors, &found);
     PXI_LIST_EACH_OF (const pxi_agent_job, job, in_agent, &agent->all_jobs) {
-        if (!description || !pxi_core_root (agent->core, job->id).runs)
+        if (!pxi_core_root (agent->core, job->id).runs)
             continue;
         pxi_description_of (agent, job, description);
-        add_errors (by_id, prefix, job->id, description, with_details);
+        add_errors (&found, job->id, description);
     }
     free (description);
-    return by_id;
+    return found.by_id;
 }

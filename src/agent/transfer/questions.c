@@ -41,7 +41,8 @@ typedef struct pxi_question {
     pxi_bytes *answer;
     px_err err;
     pxi_dialog_sent sent;
-    pxi_stall stall; /* of px_question_note_idle () */
+    pxi_stall stall;      /* of px_question_note_idle () */
+    atomic_uint deferred; /* its cause, if that is why the answer has to wait */
 } pxi_question;
 
 static void sweep (pxi_agent *agent, void *unused);
@@ -333,7 +334,20 @@ px_err pxi_questions_next (pxi_agent *agent, uint64_t deadline_ns, px_question *
 
 void pxi_questions_note_stall (px_question *shown, const pxi_stall *stall)
 {
-    ((pxi_question *)shown)->stall = *stall;
+    pxi_question *question = (pxi_question *)shown;
+    question->stall = *stall;
+    question->deferred = stall->n ? PX_IDLE_NONE : stall->cause;
+}
+
+pxi_stall pxi_questions_deferred (const pxi_agent *agent, const pxi_root *root)
+{
+    pxi_stall found = {0};
+    PXI_LIST_EACH_OF (const pxi_question, question, in_all, &agent->travel->questions.all) {
+        const px_idle_cause cause = question->deferred;
+        if (cause && question->root == root && question->state == OPEN && !question->is_forgotten)
+            found = (pxi_stall){.cause = cause, .n = found.n + 1};
+    }
+    return found;
 }
 
 void pxi_questions_answer_bytes (px_question *shown, px_err err, pxi_bytes *answer)

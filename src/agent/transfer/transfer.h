@@ -117,6 +117,8 @@ px_err pxi_questions_answer (px_question *shown, const void *bytes, size_t size,
 void pxi_questions_end (pxi_agent *agent);
 /* Have the core note a stall when the question is answered. */
 void pxi_questions_note_stall (px_question *shown, const pxi_stall *stall);
+/* Return the tasks of a job whose answers the application defers for a px_idle_cause. For the loop's thread. */
+pxi_stall pxi_questions_deferred (const pxi_agent *agent, const pxi_root *root);
 /* Answer without a copy. Takes the reference of `answer`; NULL = an empty one. */
 void pxi_questions_answer_bytes (px_question *shown, px_err err, pxi_bytes *answer);
 

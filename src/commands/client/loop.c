@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <peerexec/idle.h>
+
 #include "base/clock.h"
 #include "base/fixed.h"
 #include "base/number.h"
@@ -63,17 +65,6 @@ static void begin (struct run *in, struct command *begun, bool is_new)
 
 /* ---- waiting ---------------------------------------------------------------------------------- */
 
-static const char *explain_wait (const struct run *in)
-{
-    const command_plan *plan = &in->settings.fleet.head;
-    bool reserves = plan->cpus > 1 || plan->memory || plan->needs_gpu;
-    EACH_COMMAND (at, in)
-    reserves |= at->resources.cpus > 1 || at->resources.memory || at->resources.gpus;
-    return reserves ? "other jobs are using the resources that --cpus, --memory or --gpu requests, "
-                      "or hosts are paused or unreachable"
-                    : "hosts that can run them are busy, paused by their owners, or lost";
-}
-
 /* A command that no host starts has no time limit, since --timeout counts from its start. So say why it waits. */
 static void tell_waits (struct run *in)
 {
@@ -90,9 +81,11 @@ static void tell_waits (struct run *in)
     if (now_ns - in->started_ns < WAITS_NS + (is_limited ? 0 : pxi_fixed_patience_ns ()))
         return;
     char why[2 * PX_WHY_SIZE];
-    snprintf (why, sizeof why, "%s", is_limited ? in->limit : explain_wait (in));
-    if (!is_limited && in->fleet)
+    snprintf (why, sizeof why, "%s", in->limit);
+    if (!is_limited && in->fleet) {
+        px_job_why (fleet_job (in->fleet), why, sizeof why);
         fleet_name_paused (in->fleet, why, sizeof why);
+    }
     in->started_ns = in->settings.driver ? now_ns : UINT64_MAX;
     report_hide (in->report);
     if (in->settings.driver)

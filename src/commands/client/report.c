@@ -10,6 +10,7 @@
 
 #include <peerexec/peer.h>
 
+#include "base/utf8.h"
 #include "commands/protocol/protocol.h"
 #include "cli/job_json.h"
 #include "cli/output.h"
@@ -114,10 +115,9 @@ static void show_marked (const report *of, const char *line, unsigned percent)
     if (ioctl (STDERR_FILENO, TIOCGWINSZ, &size) != 0 || !size.ws_col)
         size.ws_col = COLUMNS;
     int width = size.ws_col < LINE_SIZE ? size.ws_col - 1 : LINE_SIZE - 1;
-    snprintf (padded, sizeof padded, "%-*.*s", width, width, line);
-    int marked = width * (int)percent / 100;
-    while (marked && (padded[marked] & 0xc0) == 0x80) /* not within a character */
-        marked--;
+    const int n_shown = (int)pxi_utf8_trim_end (line, strnlen (line, (size_t)width));
+    snprintf (padded, sizeof padded, "%-*.*s", width, n_shown, line);
+    const int marked = (int)pxi_utf8_trim_end (padded, (size_t)width * percent / 100);
     fprintf (stderr, "\r\033[7m%.*s\033[0m%s\033[K", marked, padded, padded + marked);
 }
 

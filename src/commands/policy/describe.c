@@ -83,6 +83,15 @@ void describe_name (char name[PX_JOB_NAME_SIZE], char *const *words, size_t n)
         goes_on = take_word (name, words[i], strlen (words[i]), false);
 }
 
+const char *describe_status (const command_result *result, char error[DESCRIBE_ERROR_SIZE])
+{
+    if (result->exit_code < 0)
+        return "timed out";
+    pxi_format (error, DESCRIBE_ERROR_SIZE, "%s %d", result->signal ? "signal" : "exit code",
+                (int)(result->signal ? result->signal : result->exit_code));
+    return error;
+}
+
 void describe_result (px_report *to, const command_result *result, char error[DESCRIBE_ERROR_SIZE])
 {
     to->peer = result->peer;
@@ -94,13 +103,8 @@ void describe_result (px_report *to, const command_result *result, char error[DE
         to->error = "no result";
     else if (result->flags & RESULT_IS_ABORTED)
         to->error = "cannot run on a remote host";
-    else if (result->exit_code < 0)
-        to->error = "timed out";
-    else if (result->signal || result->exit_code) {
-        pxi_format (error, DESCRIBE_ERROR_SIZE, "%s %d", result->signal ? "signal" : "exit code",
-                    (int)(result->signal ? result->signal : result->exit_code));
-        to->error = error;
-    }
+    else if (result->exit_code || result->signal)
+        to->error = describe_status (result, error);
     const bool has_text = to->error && !(result->flags & (RESULT_LARGE_ERRORS | RESULT_IS_RECEIPT));
     to->detail = has_text ? (const char *)(result + 1) + result->output_size : NULL;
     to->detail_size = has_text ? result->error_size : 0;

@@ -16,5 +16,7 @@ bool describe_is_launcher (const char *name);
 void describe_name (char name[PX_JOB_NAME_SIZE], char *const *words, size_t n);
 /* Fill in the fields after `number` from a result, which its output follows. They point into `result` and `error`. */
 void describe_result (px_report *to, const command_result *result, char error[DESCRIBE_ERROR_SIZE]);
+/* Return how a command has failed, such as "exit code 3". The text may be in `error`. */
+const char *describe_status (const command_result *result, char error[DESCRIBE_ERROR_SIZE]);
 
 #endif

@@ -20,6 +20,7 @@
 #include "base/file.h"
 #include "base/number.h"
 #include "base/print.h"
+#include "commands/policy/describe.h"
 #include "commands/worker/attempt.h"
 #include "commands/worker/blame.h"
 #include "commands/worker/gate.h"
@@ -334,24 +335,18 @@ static px_err lose (work *of)
 
 /* ---- the command ------------------------------------------------------------------------------ */
 
-/* Without its token, the dashboard shows only the start and the number of this message (common/http/failures.c). */
 static void show_failure (const work *of, char *const *words)
 {
-    char message[200], line[176];
-    pxi_printer to = {line, sizeof line, 0};
+    char message[176], error[DESCRIBE_ERROR_SIZE];
+    pxi_printer to = {message, sizeof message, 0};
     const command_result *result = &of->result;
     if (!command_has_failed (result) || px_task_cancelled (of->task) || work_is_aborted (of))
         return;
-    if (result->exit_code < 0)
-        pxi_print (&to, "timed out:");
-    else
-        pxi_print (&to, result->signal ? "signal %d:" : "exit code %d:",
-                   result->signal ? result->signal : result->exit_code);
+    const char *summary = describe_status (result, error);
+    pxi_print (&to, "%s:", summary);
     for (; *words; words++)
         pxi_print (&to, " %s", *words);
-    /* Monitors match the number with the errors in the job's description. */
-    pxi_format (message, sizeof message, "%s (#%" PRIu64 ")", line, of->request->number);
-    px_task_show_failure (of->task, message);
+    px_task_show_unit_failure (of->task, of->request->number, summary, message);
 }
 
 uint32_t work_copy_flags (const work *of)

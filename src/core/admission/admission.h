@@ -96,8 +96,6 @@ bool pxi_sized_awaits (pxi_core *core, uint64_t run);
 /* Let a subtask without an attempt wait. `near` is the peer that has its data; 0 = none. */
 void pxi_sized_queue (pxi_core *core, pxi_subtask *subtask, uint64_t near);
 void pxi_sized_remove (pxi_core *core, pxi_subtask *subtask);
-/* Write what the job's oldest queue waits for. */
-void pxi_sized_why (const pxi_job *job, char *text, uint32_t text_size);
 
 /* ---- demand.c ---- */
 /* Tell the workers what has changed, and fail subtasks that fit no host. */

@@ -320,13 +320,3 @@ pxi_subtask *pxi_sized_take (pxi_core *core, pxi_job *job, const pxi_peer *peer,
     }
     return NULL;
 }
-
-/* No count: a submitter hands over only the next few of its tasks, so it would contradict the job's description. */
-void pxi_sized_why (const pxi_job *job, char *text, uint32_t text_size)
-{
-    char size[64];
-    const pxi_subtask *first =
-        pxi_sized_first (PXI_LIST_ENTRY (job->sized->queues.next, pxi_size_queue, base.in_job));
-    pxi_size_print (&first->spec.resources, size, sizeof size);
-    snprintf (text, text_size, "a subtask waits for %s to be free", size);
-}

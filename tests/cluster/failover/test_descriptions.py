@@ -44,8 +44,8 @@ class Site:
     def jobs(self, *options):
         return json.loads(self.text('--json', *options))['jobs']
 
-    def finished(self):
-        return wait_for(lambda: [job['description'] for job in self.jobs('--all') if job['state'] == 'done'])[0]
+    def finished(self, state='done'):
+        return wait_for(lambda: [job['description'] for job in self.jobs('--all') if job['state'] == state])[0]
 
 
 @pytest.fixture
@@ -105,7 +105,7 @@ def test_queued_commands_are_counted(site):
 def test_commands_that_halt_prevents_are_not_done(site):
     site.start('a')
     site.submit('--halt', 'soon,fail=1', '--', 'false', ':::', *range(200))
-    ended = site.finished()
+    ended = site.finished('failed')
     assert 0 < ended['failed'] == ended['done'] < ended['total'] == 200
 
 
@@ -113,9 +113,9 @@ def test_a_series_says_that_its_last_occurrence_had_failures(site):
     site.start('a')
     site.submit('--every', '1h', '--', 'false', ':::', 1)
     job, = wait_for(lambda: [job for job in site.jobs() if job.get('periodic', {}).get('last')])
-    assert (job['periodic']['last_state'], job['periodic']['last_failures']) == ('done', 1)
+    assert (job['periodic']['last_state'], job['periodic']['last_failures']) == ('failed', 1)
     assert job['description']['name'] == 'false'
-    assert site.text().endswith(' done, 1 failed\n')
+    assert site.text().endswith(' failed, 1 failed\n')
 
 
 def test_counts_survive_a_takeover(site):

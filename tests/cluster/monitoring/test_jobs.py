@@ -90,7 +90,7 @@ def backlog(web):
 def test_a_long_list_has_its_true_progress_and_is_counted_once(cluster):
     name = '計算' * 9
     process = cluster.queue(name, 1000)
-    cluster.top(r'^計.* running .* 3/1000 +0% +993 ')
+    cluster.top(r'^計.* running .* 3/1000 +0% +4 +993 ')
     assert cluster.job(name)['left_ms'] > 0
     wait_for(lambda: backlog(cluster.webs[1]) == 993)
     assert backlog(cluster.webs[0]) == 0

@@ -60,8 +60,9 @@ def test_all_monitors_name_the_command_that_hangs(lab, option):
     task = await_only(lab, 37, 'plate-37')
     assert task['peer'] in ('first', 'second') and task['run_ms'] >= 1000
     wait_for(lambda: longest(lab)[0]['run_ms'] > task['run_ms'])
-    assert re.search(rf'running: +task 37 on {task["peer"]} for \d+ s: plate-37\n', lab.listed('--show', 'plates'))
-    lab.top(rf'^plates +#37 +{task["peer"]} +\d+ s +plate-37$')
+    wait_for(lambda: re.search(rf'running: +task 37 on {task["peer"]} for \d+ s \(straggler\): plate-37\n',
+                               lab.listed('--show', 'plates')))
+    lab.top(rf'^plates +#37 +{task["peer"]} +\d+ s +straggler +plate-37$')
     job = wait_for(lambda: 'longest' in (job := lab.job('plates'))['description'] and job)
     assert job['description']['longest'][0]['number'] == 37 and 'plate-37' not in json.dumps(lab.web.cluster())
     url = f'/api/v1/jobs/{job["id"]}/running'

@@ -11,6 +11,7 @@
 
 #include "agent/json.h"
 #include "agent/monitor/status.h"
+#include "base/assert.h"
 #include "core/message.h"
 
 enum {
@@ -76,9 +77,12 @@ void cluster_forget (struct cluster *cluster, uint64_t now_ms);
 /* Return the place of a name in `kinds`; -1 = there are too many. */
 int32_t cluster_kind (struct cluster *cluster, const char *name);
 
+/* Return the peer with this name; NULL = it has not answered. */
+const struct host *cluster_find (const struct cluster *cluster, const char *name);
 /* Write a text that is the same for all peers of one machine, and return it. */
 const char *cluster_machine (const json_t *told, const char *address, char text[64]);
-/* Count the slots of all peers that answer. Processors that several peers of a machine share count once. */
+/* Count the slots of all peers that answer. Processors that several peers of a machine share count once,
+ * both as slots and as used ones. */
 void cluster_count_slots (const struct cluster *cluster, uint64_t now_ms, uint64_t *slots,
                           uint64_t *used);
 /* Return a new object that says, by the names of peers, how they are slow. */
@@ -94,6 +98,8 @@ bool cluster_is_same_peer (const json_t *one, const json_t *other);
 void lanes_take (struct host *host, const json_t *answer, uint64_t now_ms);
 bool lanes_resize (struct host *host, uint32_t n);
 void lanes_forget (struct host *host, uint64_t now_ms);
+/* Return the bar of the task that runs now; NULL = the slot is free. */
+const struct bar *lane_running (const struct lane *lane);
 
 /* errors.c: a pxi_status_fn for PXI_STATUS_ERRORS. Keep the best description of each job in the object `by_id`. */
 void errors_take (void *by_id, const char *address, const json_t *answer);
@@ -116,6 +122,25 @@ json_t *jobs_finished (const struct cluster *cluster, const json_t *running, uin
 const char *job_title (const json_t *job);
 /* Return a number for the id of a job; 0 = it is empty. */
 uint64_t job_key (const char *id);
+
+/* progress.c: return what is remembered of a running job, and set its `left_ms` if there is an estimate. */
+struct progress *progress_find (struct cluster *cluster, const json_t *job, uint64_t now_ms);
+void progress_estimate (struct progress *seen, json_t *job, uint64_t now_ms);
+
+/* The job_key () of each job in a list. */
+struct job_keys {
+    uint64_t all[JOBS_MAX + FINISHED_MAX];
+    int32_t n, n_running;
+};
+
+/* placement.c */
+void job_keys_add (struct job_keys *to, const json_t *jobs);
+/* Return the index of a key; -1 = it is not listed. */
+int32_t job_keys_find (const struct job_keys *jobs, uint64_t key);
+/* Set `hosts` of each job: the indexes of the peers that have run its tasks within WINDOW_MS. */
+void placement_add_hosts (const struct cluster *cluster, json_t *jobs);
+/* Add the names of other jobs to the `why` of each running job that waits for their slots. */
+void placement_name_occupants (const struct cluster *cluster, json_t *jobs);
 
 /* redact.c: return a new copy of the state in docs/reference/http-api.md, with only the texts that need no token. */
 json_t *redact_state (json_t *state);

@@ -1,46 +1,36 @@
 /* Failures at all peers. A submitter's peer often leaves soon after a failure, so failures are kept here. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "common/http/cluster.h"
 
-#define DIGITS "0123456789"
 #define NO_SUMMARY "failed"
 
 enum { FAILURES_MAX = 50, KEPT_MS = 3600000 };
 
-/* Return the part of a message that needs no token. That of a command is like "exit code 3: COMMAND (#17)". Nothing is
- * known about the messages of other tasks. */
-static json_t *summarize (const char *message)
+/* Return a text of a failure, with the number of its unit unless that is 0. */
+static json_t *numbered (const char *text, uint64_t number)
 {
-    static const char *const ends[] = {"exit code ", "signal ", "timed out"};
-    const char *number = strrchr (message, '#');
-    for (size_t i = 0; number && i < sizeof ends / sizeof *ends; i++) {
-        const size_t size = strlen (ends[i]);
-        if (strncmp (message, ends[i], size) == 0)
-            return json_sprintf ("%s%.*s (#%.*s)", ends[i], (int)strspn (message + size, DIGITS),
-                                 message + size, (int)strspn (number + 1, DIGITS), number + 1);
-    }
-    return json_string (NO_SUMMARY);
+    return number ? json_sprintf ("%s (#%" PRIu64 ")", text, number) : json_string (text);
 }
 
+/* Only the failure of a unit has a summary, which needs no token. Nothing is known about other messages. */
 static json_t *make (struct cluster *cluster, const struct host *host, const json_t *told)
 {
     const json_int_t told_kind = json_integer_value (json_object_get (told, "kind"));
     const int32_t kind =
         told_kind >= 0 && told_kind < (json_int_t)host->n_kinds ? host->kinds[told_kind] : -1;
-    const char *name = json_string_value (json_array_get (cluster->kinds, (size_t)kind)),
-               *message = text_of (told, "message");
-    const bool is_command = name && strcmp (name, "command.run") == 0 && is_set (told, "shown");
-    return json_pack ("{s:I, s:i, s:s, s:I, s:s, s:o, s:I, s:s, s:O*}", "id",
+    const uint64_t unit = number_of (told, "unit");
+    const char *summary = text_of (told, "summary");
+    return json_pack ("{s:I, s:i, s:s, s:I, s:o, s:o, s:I, s:s, s:O*, s:O*}", "id",
                       (json_int_t)++cluster->n_failures_seen, "kind", kind, "peer",
                       text_of (told, "peer"), "attempts", (json_int_t)number_of (told, "attempts"),
-                      "message", message, "summary",
-                      is_command ? summarize (message) : json_string (NO_SUMMARY), "at_ms",
+                      "message", numbered (text_of (told, "message"), unit), "summary",
+                      numbered (*summary ? summary : NO_SUMMARY, unit), "at_ms",
                       (json_int_t)(number_of (told, "at_ms") + (uint64_t)host->offset_ms), "job",
-                      text_of (told, "job_id"), "shown", json_object_get (told, "shown"));
+                      text_of (told, "job_id"), "shown", json_object_get (told, "shown"), "unit",
+                      json_object_get (told, "unit"));
 }
 
 /* A task that fails at each attempt, or for many inputs, is one failure: its last one counts. */
@@ -95,18 +85,14 @@ void failures_forget (struct cluster *cluster, uint64_t now_ms)
 
 /* ---- errors in the descriptions of jobs ------------------------------------------------------- */
 
-/* Return the entry that a worker has made for the same failure; NULL = none. That of a command ends with its number. */
+/* Return the entry that a worker has made for the same failure; NULL = none. */
 static json_t *find_reported (const json_t *failures, const json_t *job, const json_t *error)
 {
-    char end[32] = "";
     json_t *failure;
-    if (is_set (json_object_get (job, "description"), "reported"))
-        snprintf (end, sizeof end, " (#%" PRIu64 ")", number_of (error, "number"));
+    const bool has_units = is_set (json_object_get (job, "description"), "reported");
     for (size_t i = 0; (failure = json_array_get (failures, i)); i++) {
-        const char *message = text_of (failure, "message");
         if (strcmp (text_of (failure, "job"), text_of (job, "id")) == 0 &&
-            strlen (message) >= strlen (end) &&
-            strcmp (message + strlen (message) - strlen (end), end) == 0)
+            (!has_units || number_of (failure, "unit") == number_of (error, "number")))
             return failure;
     }
     return NULL;
@@ -123,7 +109,7 @@ static void add_error (json_t *failures, const json_t *job, const json_t *error,
             json_object_set (known, "number", json_object_get (error, "number"));
         return;
     }
-    json_t *summary = json_sprintf ("%s (#%" PRIu64 ")", text_of (error, "summary"), number);
+    json_t *summary = numbered (text_of (error, "summary"), number);
     insert_by_time (failures,
                     json_pack ("{s:i, s:s, s:i, s:O, s:o, s:I, s:s, s:I}", "kind", -1, "peer",
                                text_of (error, "peer"), "attempts", 1, "message", summary,

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent/failover/listing.h"
+#include "base/number.h"
 #include "common/http/cluster.h"
 
 enum { CLOCK_JITTER_MS = 500 }; /* an answer may be late by this; then the clocks have not moved */
@@ -19,7 +20,7 @@ static const char *const kept[] = {"name",        "id",           "version",
                                    "user",        "shares_host",  "slow",
                                    "users",       "descriptions", "finished",
                                    "resources",   "roots_cut",    "full_disk",
-                                   "mismatches"};
+                                   "mismatches",  "held_up"};
 
 bool cluster_init (struct cluster *cluster)
 {
@@ -111,6 +112,15 @@ void cluster_take (struct cluster *cluster, const char *address, const json_t *a
     from->heard_ms = now_ms;
 }
 
+const struct host *cluster_find (const struct cluster *cluster, const char *name)
+{
+    for (uint32_t i = 0; i < cluster->n_hosts; i++) {
+        if (strcmp (text_of (cluster->hosts[i]->told, "name"), name) == 0)
+            return cluster->hosts[i];
+    }
+    return NULL;
+}
+
 const char *cluster_machine (const json_t *told, const char *address, char text[64])
 {
     const char *scheme = strstr (address, "://"), *begin = scheme ? scheme + 3 : address,
@@ -122,26 +132,43 @@ const char *cluster_machine (const json_t *told, const char *address, char text[
     return text;
 }
 
+/* The slots of the peers of one machine that run tasks on its processors without an allotment of their own. */
+struct pool {
+    uint64_t largest, sum, used;
+    bool
+        has_all; /* a peer has a slot for each processor, so the slots of the others are among these */
+};
+
+/* A program always has its own slots, so more tasks may run than the machine has processors. */
 void cluster_count_slots (const struct cluster *cluster, uint64_t now_ms, uint64_t *slots,
                           uint64_t *used)
 {
-    json_t *shared = json_object (); /* most slots of a peer that shares them, by host */
-    *slots = *used = 0;
+    struct pool pools[PXI_STATUS_PEERS_MAX] = {0}; /* at the index of their first peer */
+    json_t *firsts = json_object ();
     for (uint32_t i = 0; i < cluster->n_hosts; i++) {
         const json_t *told = cluster->hosts[i]->told;
         const char *id = text_of (told, "host_id");
-        uint64_t n = number_of (told, "slots"),
-                 counted = is_set (told, "shares_host") ? number_of (shared, id) : 0;
+        const bool is_guest = is_set (told, "guest"), shares = is_set (told, "shares_host");
         /* The peer that submits commands has a slot only for waiting. */
-        bool is_lead = is_set (told, "guest") && is_set (told, "host_busy");
-        if (now_ms - cluster->hosts[i]->heard_ms > silent_after_ms (cluster) || is_lead)
+        if (now_ms - cluster->hosts[i]->heard_ms > silent_after_ms (cluster) ||
+            (is_guest && is_set (told, "host_busy")))
             continue;
-        *slots += n > counted ? n - counted : 0;
-        *used += number_of (told, "slots_used");
-        if (is_set (told, "shares_host") && n > counted)
-            json_object_set_new (shared, id, json_integer ((json_int_t)n));
+        if ((is_guest || shares) && !json_object_get (firsts, id))
+            json_object_set_new (firsts, id, json_integer (i));
+        struct pool *to = &pools[is_guest || shares ? number_of (firsts, id) : i];
+        to->largest = pxi_max (to->largest, number_of (told, "slots"));
+        to->sum += number_of (told, "slots");
+        to->used += number_of (told, "slots_used");
+        to->has_all |= shares;
     }
-    json_decref (shared);
+    json_decref (firsts);
+    *slots = *used = 0;
+    for (const struct pool *at = pools; at < pools + cluster->n_hosts; at++) {
+        const uint64_t n = at->has_all ? at->largest : at->sum;
+        *slots += n;
+        *used += pxi_min (at->used, n);
+    }
+    PXI_ASSERT (*used <= *slots);
 }
 
 json_t *cluster_slow (const struct cluster *cluster)

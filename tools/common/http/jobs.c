@@ -2,32 +2,17 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/failover/listing.h"
 #include "base/number.h"
-#include "cli/job_json.h"
 #include "common/http/cluster.h"
+#include "wire/description.h"
 
-enum {
-    STEP_MS = 15000 /* between the moments that are compared for the expected end */
-};
-
-/* Words by which a peer says what it has of a job (agent/monitor/status.h), the least first, and what people read. Jobs
- * that have ended are in a list of their own. */
-static const struct {
-    const char *has;
-    px_job_state state;
-} parts[] = {{"lost", PX_JOB_LOST},
-             {"works", PX_JOB_RUNNING},
-             {"keeps", PX_JOB_RUNNING},
-             {"waits", PX_JOB_WAITING},
-             {"runs", PX_JOB_RUNNING}};
-
+/* Return how much a peer's word for what it has of a job counts; 0 = the job has ended, or the word is unknown. */
 static int weigh (const char *has)
 {
-    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
-        if (strcmp (parts[i].has, has) == 0)
-            return (int)i + 1;
-    }
-    return 0;
+    px_job_state state = PX_JOB_DONE;
+    const uint32_t weight = pxi_listing_weigh (has, &state);
+    return state < PX_JOB_DONE ? (int)weight : 0;
 }
 
 uint64_t job_key (const char *id)
@@ -101,8 +86,10 @@ static void join (json_t *job, const struct host *host, const json_t *told)
         json_object_set (job, "points", json_object_get (told, "points"));
     join_kinds (json_object_get (job, "kinds"), host, json_object_get (told, "kinds"));
     if (counts_more) {
+        px_job_state state;
+        pxi_listing_weigh (text_of (told, "has"), &state);
         json_object_set_new (job, "weight", json_integer (weight));
-        json_object_set_new (job, "state", json_string (job_json_state (parts[weight - 1].state)));
+        json_object_set_new (job, "state", json_string (pxi_job_state_word (state)));
     }
     if (weight >= weigh ("waits")) { /* others know only why they do not do more */
         for (size_t i = 0; i < sizeof reasons / sizeof *reasons; i++)
@@ -116,55 +103,6 @@ static void join (json_t *job, const struct host *host, const json_t *told)
                     !strcmp (text_of (told, "has"), "runs"));
 }
 
-static struct progress *find_progress (struct cluster *cluster, uint64_t key)
-{
-    struct progress *oldest = cluster->progress;
-    for (uint32_t i = 0; i < PROGRESS_MAX; i++) {
-        if (cluster->progress[i].job == key)
-            return &cluster->progress[i];
-        if (cluster->progress[i].seen_ms < oldest->seen_ms)
-            oldest = &cluster->progress[i];
-    }
-    *oldest = (struct progress){.job = key};
-    return oldest;
-}
-
-/* Estimate the time left from the recent rate, or at first from the rate since the start. A job without counts of its
- * own gets an estimate for its known subtasks. The monitors show an estimate only with a total. */
-static void expect_end (struct cluster *cluster, json_t *job, uint64_t now_ms)
-{
-    const json_t *description = json_object_get (job, "description");
-    const bool has_counts = is_set (description, "reported") || number_of (description, "total");
-    uint64_t done = number_of (has_counts ? description : job, "done"),
-             total = has_counts ? number_of (description, "total") : number_of (job, "known"),
-             age_ms = number_of (job, "age_ms");
-    struct progress *seen = find_progress (cluster, job_key (text_of (job, "id")));
-    if (!seen->begin_ms) /* kept, so that jobs do not change places */
-        seen->begin_ms = now_ms > age_ms ? now_ms - age_ms : 1;
-    json_object_set_new (job, "begin_ms", json_integer ((json_int_t)seen->begin_ms));
-    if (!seen->at_ms[1]) {
-        seen->at_ms[0] = seen->at_ms[1] = now_ms;
-        seen->done[0] = seen->done[1] = done;
-    }
-    uint64_t n = done - (done < seen->done[0] ? done : seen->done[0]),
-             span_ms = now_ms - seen->at_ms[0];
-    if (n < 2 || span_ms < STEP_MS / 5) {
-        n = done;
-        span_ms = age_ms;
-    }
-    if (n && total > done)
-        json_object_set_new (
-            job, "left_ms",
-            json_integer ((json_int_t)((double)span_ms / (double)n * (double)(total - done))));
-    if (now_ms - seen->at_ms[1] > STEP_MS) {
-        seen->at_ms[0] = seen->at_ms[1];
-        seen->done[0] = seen->done[1];
-        seen->at_ms[1] = now_ms;
-        seen->done[1] = done;
-    }
-    seen->seen_ms = now_ms;
-}
-
 /* Workers repeat what the root's peer has told them earlier, so that peer counts most, and then the latest report. */
 static void join_description (json_t *job, const struct host *host, bool has_root)
 {
@@ -174,14 +112,22 @@ static void join_description (json_t *job, const struct host *host, bool has_roo
     if (has_root || !known ||
         (!says (job, "host") && number_of (told, "done") > number_of (known, "done")))
         json_object_set (job, "description", told);
+    if (!says (job, "host")) /* the root's peer takes no connections */
+        json_object_set (job, "why", json_object_get (json_object_get (job, "description"), "why"));
 }
 
-/* Add the ids of jobs that are not listed to `hidden`: those that have ended, and parts of other jobs. */
+static int64_t ended_here_ms (const struct host *host, const json_t *finished)
+{
+    return (int64_t)(number_of (finished, "ended_ms") + (uint64_t)host->offset_ms);
+}
+
+/* Add the jobs that are not listed to `hidden`, by id: the time of their end, or the job that they are a part of. */
 static void find_hidden (json_t *hidden, const struct host *host)
 {
     const json_t *told;
     for (size_t i = 0; (told = json_array_get (json_object_get (host->told, "finished"), i)); i++)
-        json_object_set (hidden, text_of (told, "id"), json_true ());
+        json_object_set_new (hidden, text_of (told, "id"),
+                             json_integer (ended_here_ms (host, told)));
     for (size_t i = 0; (told = json_array_get (json_object_get (host->told, "jobs"), i)); i++)
         json_object_set (hidden, text_of (told, "id"), json_object_get (told, "part_of"));
 }
@@ -195,8 +141,9 @@ static void join_host (json_t *by_id, const struct host *host, bool is_silent, c
                    *id = *whole ? whole : text_of (told, "id");
         if (!*id || !weigh (has) || (is_silent && strcmp (has, "runs") != 0))
             continue;
-        /* A root that was stopped at one peer may go on at another. */
-        if (is_set (hidden, id) && (is_silent || weigh (has) < weigh ("waits")))
+        /* A root that was stopped at one peer may go on at another, which must have said so since. */
+        if (json_is_integer (json_object_get (hidden, id)) &&
+            (is_silent || weigh (has) < weigh ("waits") || host->heard_ms < number_of (hidden, id)))
             continue;
         json_t *job = json_object_get (by_id, id);
         if (!job) {
@@ -224,21 +171,16 @@ static int by_begin (const void *a, const void *b)
 /* Slots say best what runs: also those of peers that know little of the job. */
 static void count_running (const struct cluster *cluster, json_t *jobs, uint64_t now_ms)
 {
-    uint64_t keys[JOBS_MAX];
-    size_t n_jobs = json_array_size (jobs), at;
-    for (at = 0; at < n_jobs; at++)
-        keys[at] = job_key (text_of (json_array_get (jobs, at), "id"));
+    struct job_keys keys = {.n = 0};
+    job_keys_add (&keys, jobs);
     for (uint32_t i = 0; i < cluster->n_hosts; i++) {
         bool is_silent = now_ms - cluster->hosts[i]->heard_ms > silent_after_ms (cluster);
         for (uint32_t k = 0; !is_silent && k < cluster->hosts[i]->n_lanes; k++) {
-            const struct lane *lane = &cluster->hosts[i]->lanes[k];
-            const struct bar *last = lane->n ? &lane->bars[lane->n - 1] : NULL;
-            for (at = 0; last && !last->end_ms && at < n_jobs && keys[at] != last->job;)
-                at++;
-            if (last && !last->end_ms && at < n_jobs)
-                add_number (
-                    ensure_kind (json_object_get (json_array_get (jobs, at), "kinds"), last->kind),
-                    "running", 1);
+            const struct bar *bar = lane_running (&cluster->hosts[i]->lanes[k]);
+            json_t *job =
+                bar ? json_array_get (jobs, (size_t)job_keys_find (&keys, bar->job)) : NULL;
+            if (job)
+                add_number (ensure_kind (json_object_get (job, "kinds"), bar->kind), "running", 1);
         }
     }
 }
@@ -273,16 +215,6 @@ static void count_failed_commands (const struct cluster *cluster, json_t *job)
     json_object_set_new (root, "failed", json_integer (0));
 }
 
-/* The core counts only the few subtasks that a submitter has handed over, which contradicts the job's own count. */
-static void drop_subtask_count (json_t *job)
-{
-    static const char word[] = " subtasks ";
-    const char *why = text_of (job, "why"), *rest = why + strspn (why, "0123456789");
-    if (is_set (json_object_get (job, "description"), "reported") &&
-        strncmp (rest, word, sizeof word - 1) == 0)
-        json_object_set_new (job, "why", json_sprintf ("tasks %s", rest + sizeof word - 1));
-}
-
 /* Count the jobs that no peer had room for. A peer's `jobs_cut` includes replicas and outcomes, so add up the roots,
  * except for those that a standby peer has listed. */
 static uint32_t count_unlisted (const struct cluster *cluster, json_t *by_id, uint64_t now_ms)
@@ -314,7 +246,10 @@ json_t *jobs_join (struct cluster *cluster, uint64_t now_ms, uint32_t *n_cut)
     for (void *at = jobs ? json_object_iter (by_id) : NULL; at;
          at = json_object_iter_next (by_id, at)) {
         jobs[n] = json_object_iter_value (at);
-        expect_end (cluster, jobs[n++], now_ms);
+        struct progress *seen = progress_find (cluster, jobs[n], now_ms);
+        /* The start is remembered, so that jobs do not change places. */
+        json_object_set_new (jobs[n], "begin_ms", json_integer ((json_int_t)seen->begin_ms));
+        progress_estimate (seen, jobs[n++], now_ms);
     }
     if (jobs)
         qsort (jobs, n, sizeof *jobs, by_begin);
@@ -324,8 +259,9 @@ json_t *jobs_join (struct cluster *cluster, uint64_t now_ms, uint32_t *n_cut)
         json_array_append (list, jobs[i]);
     }
     count_running (cluster, list, now_ms);
+    placement_add_hosts (cluster, list);
+    placement_name_occupants (cluster, list);
     for (uint32_t i = 0; i < n && i < JOBS_MAX; i++) {
-        drop_subtask_count (jobs[i]);
         count_by_hearsay (jobs[i]);
         count_failed_commands (cluster, jobs[i]);
     }
@@ -344,8 +280,7 @@ json_t *jobs_finished (const struct cluster *cluster, const json_t *running, uin
         const struct host *host = cluster->hosts[i];
         for (size_t k = 0; (told = json_array_get (json_object_get (host->told, "finished"), k));
              k++) {
-            const int64_t ended_ms =
-                (int64_t)(number_of (told, "ended_ms") + (uint64_t)host->offset_ms);
+            const int64_t ended_ms = ended_here_ms (host, told);
             if (json_object_get (seen, text_of (told, "id")) ||
                 ended_ms < (int64_t)now_ms - PXI_FINISHED_KEPT_MS)
                 continue;
@@ -357,5 +292,6 @@ json_t *jobs_finished (const struct cluster *cluster, const json_t *running, uin
         }
     }
     json_decref (seen);
+    placement_add_hosts (cluster, list);
     return list;
 }

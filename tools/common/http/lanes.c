@@ -101,3 +101,8 @@ void lanes_forget (struct host *host, uint64_t now_ms)
             memmove (lane->bars, lane->bars + n_old, lane->n * sizeof *lane->bars);
     }
 }
+
+const struct bar *lane_running (const struct lane *lane)
+{
+    return lane->n && !lane->bars[lane->n - 1].end_ms ? &lane->bars[lane->n - 1] : NULL;
+}

@@ -1,5 +1,5 @@
-# The answers of peers, joined: for the page, and for peer-top.
-cluster_src = files('errors.c', 'failures.c', 'hosts.c', 'jobs.c', 'lanes.c', '../../../src/cli/job_json.c')
+# The answers of peers, joined: for the page, peer-top and peer-jobs.
+cluster_src = files('errors.c', 'failures.c', 'hosts.c', 'jobs.c', 'lanes.c', 'placement.c', 'progress.c')
 # The web server of peerd. Without libmicrohttpd, or with -Dhttp=disabled, peerd --http says that it is missing.
 # 0.9.74 has MHD_HTTP_CONTENT_TOO_LARGE, and deprecates the names that it had before.
 microhttpd_dep = dependency('libmicrohttpd', version: '>=0.9.74', required: get_option('http'))

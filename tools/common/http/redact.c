@@ -25,7 +25,7 @@ static const struct {
     {"jobs", TEXTS ("from", "host", "id", "name", "state", "submitter", "user", "why")},
     {"finished", TEXTS ("id", "name", "state", "submitter", "user")},
     {"points", TEXTS ("point")},
-    {"description", TEXTS ("name", "part_of")},
+    {"description", TEXTS ("busy", "name", "part_of", "why")},
     {"heaviest", TEXTS ("peer")},
     {"latest", TEXTS ("peer")},
     {"longest", TEXTS ("peer")},

@@ -29,14 +29,14 @@ static json_t *count_runs (const struct host *host, bool is_silent)
     json_int_t counts[32];
     uint32_t n = 0;
     for (uint32_t i = 0; !is_silent && i < host->n_lanes; i++) {
-        const struct lane *at = &host->lanes[i];
+        const struct bar *bar = lane_running (&host->lanes[i]);
         uint32_t k = 0;
-        if (!at->n || at->bars[at->n - 1].end_ms)
+        if (!bar)
             continue;
-        while (k < n && kinds[k] != at->bars[at->n - 1].kind)
+        while (k < n && kinds[k] != bar->kind)
             k++;
         if (k == n && n < 32) {
-            kinds[n] = at->bars[at->n - 1].kind;
+            kinds[n] = bar->kind;
             counts[n++] = 0;
         }
         if (k < n)
@@ -52,10 +52,10 @@ static json_t *make_host (const struct host *host, bool is_silent, const json_t 
 {
     char machine[64];
     static const char *const copied[] = {
-        "name",     "version", "slots",       "slots_used",
-        "age_ms",   "why",     "memory",      "distribution_permille",
-        "host",     "user",    "shares_host", "resources",
-        "full_disk"};
+        "name",      "version", "slots",       "slots_used",
+        "age_ms",    "why",     "memory",      "distribution_permille",
+        "host",      "user",    "shares_host", "resources",
+        "full_disk", "held_up"};
     json_t *made = json_pack ("{s:s, s:s, s:I, s:o, s:b, s:b}", "address", host->address, "state",
                               state_of (host, is_silent), "heard_ms", (json_int_t)host->heard_ms,
                               "runs", count_runs (host, is_silent), "older", false, "guest",
@@ -70,15 +70,6 @@ static json_t *make_host (const struct host *host, bool is_silent, const json_t 
     return made;
 }
 
-static bool is_there (const struct cluster *cluster, const char *name)
-{
-    for (uint32_t i = 0; i < cluster->n_hosts; i++) {
-        if (strcmp (text_of (cluster->hosts[i]->told, "name"), name) == 0)
-            return true;
-    }
-    return false;
-}
-
 /* The own peer's list will do: each member of a cluster hears who is gone. */
 static json_t *make_gone (const struct cluster *cluster)
 {
@@ -88,7 +79,7 @@ static json_t *make_gone (const struct cluster *cluster)
          (told = json_array_get (
               json_object_get (cluster->n_hosts ? cluster->hosts[0]->told : NULL, "gone"), i));
          i++) {
-        if (json_array_size (list) < GONE_MAX && !is_there (cluster, text_of (told, "name")))
+        if (json_array_size (list) < GONE_MAX && !cluster_find (cluster, text_of (told, "name")))
             json_array_append (list, (json_t *)told);
     }
     return list;
@@ -100,7 +91,7 @@ static bool has_answered (const struct cluster *cluster, const json_t *peer)
         if (strcmp (cluster->hosts[i]->address, text_of (peer, "address")) == 0)
             return true;
     }
-    return is_there (cluster, text_of (peer, "name"));
+    return cluster_find (cluster, text_of (peer, "name"));
 }
 
 static bool is_listed (const json_t *list, const json_t *peer)
@@ -137,27 +128,6 @@ static bool belongs_to (const struct bar *last, const struct bar *next, uint64_t
            next->begin_ms - last->end_ms <= shortest_ms / 4;
 }
 
-/* The job_key () of each running job, and then of each finished one. */
-struct job_keys {
-    uint64_t all[JOBS_MAX + FINISHED_MAX];
-    int32_t n, n_running;
-};
-
-static void add_keys (struct job_keys *to, const json_t *jobs)
-{
-    for (size_t i = 0; i < json_array_size (jobs); i++)
-        to->all[to->n++] = job_key (text_of (json_array_get (jobs, i), "id"));
-}
-
-static int32_t find_job (const struct job_keys *jobs, uint64_t key)
-{
-    for (int32_t i = 0; key && i < jobs->n; i++) {
-        if (jobs->all[i] == key)
-            return i;
-    }
-    return -1;
-}
-
 /* Write the bars of a slot and their owners. An open bar ends at `silent_since_ms`, which is 0 if its host answers. */
 static void write_lane (FILE *to, const struct lane *lane, uint32_t n_max,
                         const struct job_keys *jobs, uint64_t silent_since_ms)
@@ -178,7 +148,7 @@ static void write_lane (FILE *to, const struct lane *lane, uint32_t n_max,
         }
         if (!shown.end_ms && silent_since_ms)
             shown.end_ms = silent_since_ms > shown.begin_ms ? silent_since_ms : shown.begin_ms;
-        owners[n] = find_job (jobs, shown.job);
+        owners[n] = job_keys_find (jobs, shown.job);
         fprintf (to, "%s[%d,%d,%" PRIu64 ",%" PRIu64 ",%" PRIu64 "]", n ? "," : "", shown.kind,
                  owners[n] < jobs->n_running ? owners[n] : -1, shown.begin_ms, shown.end_ms,
                  shown.n);
@@ -269,9 +239,9 @@ struct snapshot snapshot_write (struct cluster *cluster, uint64_t now_ms)
         return (struct snapshot){0};
     json_t *finished = jobs_finished (cluster, jobs, now_ms),
            *failures = failures_join (cluster, jobs, finished, now_ms);
-    add_keys (&keys, jobs);
+    job_keys_add (&keys, jobs);
     keys.n_running = keys.n;
-    add_keys (&keys, finished);
+    job_keys_add (&keys, finished);
     json_t *rest = json_pack (
         "{s:I, s:s, s:I, s:I, s:i, s:i, s:O, s:o, s:I, s:o}", "number", (json_int_t)cluster->number,
         "problem", cluster->problem, "now_ms", (json_int_t)now_ms, "unix_ms",

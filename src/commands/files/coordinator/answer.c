@@ -269,6 +269,8 @@ static void answer (coordinator *in, px_question *asked)
     ticket *of =
         asked->size >= sizeof head && head.attempt ? ticket_acquire (in, head.serial) : NULL;
     int kind = of ? decide_question (in, of, &head, asked->peer_name) : REPLY_DONE;
+    if (kind == WAITS && head.kind == QUESTION_CLAIM) /* for its turn or a slot of -j */
+        px_question_note_idle (asked, PX_IDLE_OPTION, 0, 0);
     if (kind == WAITS)
         text_add (&in->waiting, (const char *)&asked, sizeof asked);
     bool waits = kind == WAITS && !in->waiting.failed;
