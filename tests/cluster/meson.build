@@ -346,6 +346,8 @@ if microhttpd_dep.found()
     timeout: 400, depends: [http_needs, peer_jobs, peer_top, px_command, example_modules['bogosity']])
   test('cluster-longest-tasks', pytest, args: files('monitoring/test_longest.py'), protocol: 'tap', suite: 'cluster',
     timeout: 400, depends: [http_needs, peer_jobs, peer_top, px_command, cluster_work])
+  test('cluster-views-agree', pytest, args: files('monitoring/test_agreement.py'), protocol: 'tap', suite: 'cluster',
+    timeout: 600, depends: [http_needs, peer_jobs, peer_top, px_command])
   test('cluster-privacy', pytest, args: files('monitoring/test_privacy.py'), protocol: 'tap', suite: 'cluster',
     timeout: 400, depends: cluster_fixture_needs)
   test('cluster-http-page', python, protocol: 'tap', suite: 'cluster', timeout: 300, is_parallel: false, priority: 2,

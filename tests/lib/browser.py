@@ -27,7 +27,7 @@ class Browser:
         self.back, ours = os.pipe()
         arguments = ['--headless=new', '--remote-debugging-pipe', f'--user-data-dir={self.folder}', '--no-first-run',
                      '--disable-gpu', '--disable-extensions', '--disable-background-networking', '--disable-sync',
-                     '--disable-component-update', '--disable-dev-shm-usage', '--hide-scrollbars',
+                     '--disable-component-update', '--disable-dev-shm-usage', '--disable-quic', '--hide-scrollbars',
                      *(['--no-sandbox'] if os.geteuid() == 0 else []), 'about:blank']
         self.process = start(sys.executable, '-c', AT_3_AND_4, theirs, ours, find(), *arguments, host=host,
                              pass_fds=(theirs, ours), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,

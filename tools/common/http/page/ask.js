@@ -3,20 +3,37 @@
 import { byId, setText } from './tools.js';
 
 const KEY = 'peerexec-token';
+export const WRONG_TOKEN = 'Wrong token. Use the one in the token file of this peerd.';
 
+export const hasToken = () => Boolean (sessionStorage.getItem (KEY));
+export const forgetToken = () => sessionStorage.removeItem (KEY);
+
+function decode (text)
+{
+    try {
+        return decodeURIComponent (text);
+    } catch {
+        return text;
+    }
+}
+
+/* Return true if the address has a token. It also ends a dialog that asks for one. */
 export function takeTokenOfLink ()
 {
     const found = /^#token=(.+)$/.exec (location.hash);
     if (!found)
-        return;
-    sessionStorage.setItem (KEY, decodeURIComponent (found[1]));
+        return false;
+    sessionStorage.setItem (KEY, decode (found[1]));
     history.replaceState (null, '', location.pathname);
+    if (!byId ('ask-token').hidden)
+        byId ('ask').close ();
+    return true;
 }
 
+/* fetch () throws if a header is not Latin-1. Blanks replace such letters: no token has any, so the peer refuses it. */
 export function withToken ()
 {
-    const token = sessionStorage.getItem (KEY);
-    return token ? {Authorization: `Bearer ${token}`} : {};
+    return hasToken () ? {Authorization: `Bearer ${sessionStorage.getItem (KEY).replace (/[^!-~]/g, ' ')}`} : {};
 }
 
 /* Open the dialog. `act` returns what is wrong, or '' to close it. */
@@ -28,7 +45,7 @@ function ask (title, text, {yes, no}, act)
     setText (byId ('ask-yes'), yes);
     setText (byId ('ask-no'), no);
     setText (byId ('ask-error'), '');
-    byId ('ask-token').hidden = Boolean (sessionStorage.getItem (KEY));
+    byId ('ask-token').hidden = hasToken ();
     byId ('ask-no').onclick = () => dialog.close ();
     dialog.querySelector ('form').onsubmit = async (event) => {
         event.preventDefault ();
@@ -40,7 +57,7 @@ function ask (title, text, {yes, no}, act)
         byId ('ask-yes').disabled = false;
         byId ('token').value = '';
         setText (byId ('ask-error'), wrong);
-        byId ('ask-token').hidden = Boolean (sessionStorage.getItem (KEY));
+        byId ('ask-token').hidden = hasToken ();
         if (!wrong)
             dialog.close ();
     };
@@ -52,8 +69,10 @@ async function cancel (job)
 {
     try {
         const answer = await fetch (`/api/v1/jobs/${job.id}/cancel`, {method: 'POST', headers: withToken ()});
-        if (answer.status === 401)
-            sessionStorage.removeItem (KEY);
+        if (answer.status === 401) {
+            forgetToken ();
+            return WRONG_TOKEN;
+        }
         return answer.ok ? '' : (await answer.json ()).error;
     } catch {
         return 'The peer does not answer. Try again.';
@@ -70,12 +89,12 @@ export function askToCancel (job, title, whose)
 /* Ask for the token to read the output or input of a task. `again` returns what is wrong, or ''. */
 export function askToOpen (again, what = 'output')
 {
-    sessionStorage.removeItem (KEY);
+    forgetToken ();
     ask (`The ${what} needs the token`, `The ${what} of a task can contain secrets.`, {yes: `Show the ${what}`, no: 'Not now'},
          async () => {
              const wrong = await again ();
              if (wrong)
-                 sessionStorage.removeItem (KEY);
+                 forgetToken ();
              return wrong;
          });
 }
@@ -85,13 +104,13 @@ export function askToOpen (again, what = 'output')
 export async function askToRead (again)
 {
     const dialog = byId ('ask');
-    sessionStorage.removeItem (KEY);
+    forgetToken ();
     ask ('This page needs the token', 'This dashboard is reachable from other hosts, so access requires the token.',
          {yes: 'Show the cluster', no: 'Not now'}, async () => {
              if (await again ())
                  return '';
-             sessionStorage.removeItem (KEY);
-             return 'That is not the token.';
+             forgetToken ();
+             return WRONG_TOKEN;
          });
     await new Promise ((done) => { dialog.addEventListener ('close', done, {once: true}); });
 }

@@ -1,5 +1,5 @@
 /* Recent failures. One that is opened fetches the end of its standard error, or its traceback. */
-import { askToOpen, withToken } from './ask.js';
+import { WRONG_TOKEN, askToOpen, withToken } from './ask.js';
 import { byId, count, duration, keep, kindName, make, makeLabel, setLabel, setText, showCut } from './tools.js';
 
 const keyOf = (failure) => `${failure.job} ${failure.id ?? failure.message}`;
@@ -10,7 +10,7 @@ async function reveal (item)
 {
     const state = await fetch ('/api/v1/cluster', {headers: withToken ()}).then ((answer) => answer.json ()).catch (() => ({}));
     item.failure = state.failures?.find ((one) => keyOf (one) === keyOf (item.failure)) ?? item.failure;
-    return !state.redacted;
+    return state.redacted === false;
 }
 
 /* Show the output. Return why the token was refused, or ''. */
@@ -19,7 +19,7 @@ async function load (item)
     const output = item.querySelector ('pre');
     if (item.isRedacted && !await reveal (item)) {
         setText (output, 'The output needs the token.');
-        return 'That is not the token.';
+        return WRONG_TOKEN;
     }
     const {job, kind, number, message} = item.failure;
     const show = (text) => setText (output, [(kind >= 0 || !number) && message, text].filter (Boolean).join ('\n\n'));
@@ -31,7 +31,7 @@ async function load (item)
         const error = body.errors?.find ((one) => one.number === number);
         if (answer.status === 401) {
             show ('The output needs the token.');
-            return 'That is not the token.';
+            return WRONG_TOKEN;
         }
         show (error ? error.detail?.trimEnd () || 'There is no output, or the cluster has no key.' : body.error ?? ONLY_LAST);
         output.scrollTop = output.scrollHeight;

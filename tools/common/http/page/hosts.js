@@ -46,7 +46,7 @@ function updateHost (item, host, data, clock)
     const silentMs = clock - host.heard_ms, isSilent = !(silentMs <= data.silent_ms);
     const [machine, who, slots, memory, reserved, age] = item.children;
     const {total_bytes: total = 0, available_bytes: free = 0, jobs_bytes: jobs = 0} = host.memory ?? {};
-    const note = host.guest || /^nothing waits/.test (host.why) ? '' : host.why; /* a guest's job says it */
+    const note = host.guest || host.held_up === false ? '' : host.why; /* a guest's job says it */
     setClass (item, [isSilent && 'silent', host.follows && 'follows'].filter (Boolean).join (' '));
     setText (machine, host.follows ? '' : hostOf (host));
     setText (who.children[0], host.name);

@@ -1,10 +1,10 @@
 /* Running and finished jobs: their progress, what their tasks use, and why they are not faster. */
 import { byId, bytes, colourClass, count, duration, joined, keep, kindName, make, makeLabel, plural, setClass, setLabel, setText, showCut,
          titleOf } from './tools.js';
-import { askToCancel, askToOpen, withToken } from './ask.js';
+import { WRONG_TOKEN, askToCancel, askToOpen, withToken } from './ask.js';
 
 const KINDS_SHOWN = 8;
-const JOBS_WHOLE_MAX = 12; /* more jobs are shown without reasons */
+const JOBS_WHOLE_MAX = 12; /* of more jobs, only those that the user has opened show their details */
 
 const whose = (job) => job.user ? [job.user, job.from].filter (Boolean).join (' on ') : job.submitter;
 const hasEnded = (job) => 'ended_ms' in job;
@@ -56,19 +56,39 @@ function updateTasks (box, job, data)
 /* Fetch the inputs of a job's running tasks. Return what is wrong, or ''. */
 async function loadInputs (item)
 {
+    item.isLoading = true;
     const answer = await fetch (`/api/v1/jobs/${item.job.id}/running`, {headers: withToken ()}).catch (() => null);
-    item.detailed = answer?.ok ? (await answer.json ()).longest : [];
+    const description = answer?.ok ? await answer.json ().catch (() => ({})) : {};
+    item.detailed = answer?.status === 401 ? undefined : description.longest ?? item.detailed ?? [];
+    item.isLoading = false;
     updateLongest (item);
-    return answer?.status === 401 ? 'That is not the token.' : '';
+    return item.detailed ? '' : WRONG_TOKEN;
 }
+
+const nameOf = (task) => task.number ? `#${task.number}` : '?';
+const detailsOf = (item, task) => item.detailed?.find ((one) => one.number === task.number && one.peer === task.peer);
 
 function updateLongest (item)
 {
-    const box = item.querySelector ('.longest'), tasks = item.job.description?.longest ?? [];
-    const inputOf = (task) => item.detailed?.find ((one) => one.number === task.number && one.peer === task.peer)?.input ?? '–';
+    const box = item.querySelector ('.longest'), [table, button] = box.children;
+    const tasks = item.job.description?.longest ?? [];
     box.hidden = !tasks.length;
-    fillTable (box.firstElementChild, [['Longest running', 'Peer', 'Elapsed', 'Input'], ...tasks.map ((task) =>
-        [task.number ? `#${task.number}` : '?', task.peer, duration (task.run_ms), inputOf (task)])]);
+    button.hidden = Boolean (item.detailed);
+    fillTable (table, [['Longest running', 'Peer', 'Elapsed', 'Input'], ...tasks.map ((task) =>
+        [joined (nameOf (task), task.straggler && 'straggler'), task.peer, duration (task.run_ms),
+         detailsOf (item, task)?.input ?? ''])]);
+    for (const [i, task] of tasks.entries ())
+        setClass (table.rows[i + 1], task.straggler ? 'straggler' : '');
+}
+
+/* Once the user has asked for inputs, fetch those of later tasks too, at most once for each state of the cluster. */
+function followInputs (item, data)
+{
+    const isMissing = item.job.description?.longest?.some ((task) => !detailsOf (item, task));
+    if (!item.detailed || !isMissing || item.isLoading || item.loadedAt === data.number)
+        return;
+    item.loadedAt = data.number;
+    loadInputs (item);
 }
 
 /* Return "anna (20, master of 2 calls), bert (15), 9 more hosts (45)", as --px-report does. */
@@ -99,8 +119,9 @@ function expectedEnd (job, data)
         return 'its host is unresponsive';
     if (job.state !== 'running')
         return job.state === 'lost' ? 'lost: no peer can continue it' : 'waiting';
+    const longest = job.description?.longest?.[0];
     if (!job.left_ms || !job.description?.total)
-        return '';
+        return longest?.straggler ? `${longest.number ? nameOf (longest) : 'a task'} is a straggler` : '';
     return job.left_ms < 1000 ? 'almost done' : `about ${duration (job.left_ms)} left`;
 }
 
@@ -109,7 +130,11 @@ function createJob (job)
     const item = make ('li'), head = make ('div', 'job-head'), cancel = make ('button', '', 'Cancel');
     cancel.type = 'button';
     cancel.addEventListener ('click', () => askToCancel (item.job, titleOf (item.job), whose (item.job)));
-    head.append (makeLabel ('h3'), make ('span', 'muted'), make ('span', 'end'), cancel);
+    const opener = make ('button', 'opener', 'Details');
+    opener.type = 'button';
+    opener.ariaExpanded = false;
+    opener.addEventListener ('click', () => { opener.ariaExpanded = item.classList.toggle ('opened'); });
+    head.append (makeLabel ('h3'), make ('span', 'muted'), make ('span', 'end'), cancel, opener);
     const progress = make ('div', 'progress'), meter = make ('span'), tasks = make ('details', 'tasks'),
           loops = make ('details', 'tasks loops');
     meter.append (make ('i'));
@@ -130,7 +155,7 @@ function updateJob (item, job, data)
     const [head, progress, why, tasks, loops] = item.children, [title, about, end, cancel] = head.children;
     const ago = (ms) => `${duration (Math.max (ms, 1000))} ago`;
     item.job = job;
-    item.dataset.state = job.state === 'done' && job.description?.failed ? 'failed' : job.state;
+    item.dataset.state = job.state === 'done' && job.description?.failed ? 'partly failed' : job.state;
     setLabel (title, job);
     title.title = joined (job.id, job.submitter);
     setText (about, joined (whose (job) && `by ${whose (job)}`, job.age_ms && `submitted ${ago (job.age_ms)}`,
@@ -143,13 +168,15 @@ function updateJob (item, job, data)
     updateTasks (tasks, job, data);
     updateLoops (loops, job);
     updateLongest (item);
-    setText (why, joined (job.why, job.bystanders, job.description?.unused));
+    followInputs (item, data);
+    setText (why, joined (hasEnded (job) ? job.description?.why : job.why, job.bystanders, job.description?.unused));
     why.hidden = !why.textContent;
 }
 
 function matches (job, data, words)
 {
-    const text = [titleOf (job), job.name, job.id, job.submitter, job.user, job.from, job.state,
+    const hosts = (job.hosts ?? []).flatMap ((i) => [data.hosts[i]?.name, data.hosts[i]?.host]);
+    const text = [titleOf (job), job.name, job.id, job.submitter, job.user, job.from, job.host, job.state, ...hosts,
                   ...(job.kinds ?? []).map ((kind) => kindName (data, kind.kind))].join (' ').toLowerCase ();
     return words.every ((word) => text.includes (word));
 }

@@ -1,6 +1,6 @@
 /* The page asks its peer for the state of the cluster, which answers as soon as there is a newer one. Between two answers
  * the page's own clock goes on, so a host that has fallen silent turns grey in time. */
-import { askToOpen, askToRead, takeTokenOfLink, withToken } from './ask.js';
+import { WRONG_TOKEN, askToOpen, askToRead, forgetToken, hasToken, takeTokenOfLink, withToken } from './ask.js';
 import { drawFailures } from './failures.js';
 import { drawHosts } from './hosts.js';
 import { drawJobs } from './jobs.js';
@@ -11,6 +11,7 @@ import { drawUsers } from './users.js';
 const PATIENCE_MS = 5000; /* with the peer */
 const PAUSE_MS = 1000;    /* before the next try */
 let data, receivedAt = 0, isRefused = false;
+let isLinkUnchecked = false, isLinkWrong = false; /* of the token in the address */
 
 /* ---- drawing ------------------------------------------------------------------------------------ */
 
@@ -28,7 +29,8 @@ function drawState (lateMs)
 {
     const isLost = !data || lateMs > PATIENCE_MS;
     const silence = `The peer at ${location.host} has not answered for ${duration (lateMs)}. The dashboard shows its last report, and keeps retrying.`;
-    const problem = isRefused ? 'This page needs the token of the peer. Reload the page to type it in.'
+    const problem = isLinkWrong ? WRONG_TOKEN
+        : isRefused ? 'This page needs the token of the peer. Reload the page to type it in.'
         : data?.problem || (isLost && receivedAt ? silence : '');
     byId ('live').dataset.state = isLost ? receivedAt ? 'lost' : 'waits' : 'live';
     setText (byId ('live'), isLost ? receivedAt ? 'no answer' : 'connecting' : 'live');
@@ -56,15 +58,28 @@ function draw ()
 
 /* ---- asking ------------------------------------------------------------------------------------- */
 
+function judgeLink (isWrong)
+{
+    isLinkUnchecked = false;
+    isLinkWrong = isWrong;
+    if (isWrong)
+        forgetToken ();
+}
+
 /* Return whether there was an answer. */
 async function look ()
 {
+    const isCheck = isLinkUnchecked;
     const answer = await fetch (`/api/v1/cluster?after=${data?.number ?? 0}`,
                                 {headers: withToken (), signal: AbortSignal.timeout (PATIENCE_MS * 2)});
+    const state = answer.ok ? await answer.json () : null;
     isRefused = answer.status === 401;
-    if (!answer.ok)
+    if (isCheck && (state || isRefused))
+        judgeLink (isRefused || state.redacted);
+    if (!state)
         return false;
-    data = await answer.json ();
+    data = state;
+    isLinkWrong &&= data.redacted;
     data.all = [...data.jobs, ...data.finished];
     assignColours (data);
     receivedAt = performance.now ();
@@ -74,27 +89,26 @@ async function look ()
 
 const pause = (ms) => new Promise ((done) => { setTimeout (done, ms); });
 
-/* Nobody is asked while nobody sees it. */
+/* Nobody is asked while nobody sees it, or after the user has declined to give a token that is needed. */
 async function run ()
 {
-    for (;;) {
-        let isFine = false;
-        if (!document.hidden)
-            isFine = await look ().catch (() => false);
-        if (isRefused)
-            await askToRead (look);
-        if (isRefused)
-            return;
+    for (let hasDeclined = false; ; ) {
+        const isWanted = !document.hidden && (!hasDeclined || hasToken ());
+        const isFine = isWanted && await look ().catch (() => false);
+        if (isWanted && isRefused && !isLinkUnchecked)
+            await askToRead (() => look ().catch (() => false));
+        hasDeclined = isRefused;
         await pause (isFine ? 50 : PAUSE_MS);
     }
 }
 
-takeTokenOfLink ();
+isLinkUnchecked = takeTokenOfLink ();
+addEventListener ('hashchange', () => { isLinkUnchecked = takeTokenOfLink () || isLinkUnchecked; });
 document.addEventListener ('visibilitychange', draw);
 addEventListener ('resize', draw);
 byId ('find').addEventListener ('input', draw);
 byId ('reveal').addEventListener ('click', () => askToOpen (
-    async () => await look ().catch (() => false) && !data.redacted ? '' : 'That is not the token.', 'full text'));
+    async () => await look ().catch (() => false) && !data.redacted ? '' : WRONG_TOKEN, 'full text'));
 byId ('explain').addEventListener ('click', () => byId ('words').showModal ());
 addEventListener ('keydown', (event) => {
     if (event.key === '?' && !event.target.closest ('input, dialog'))

@@ -64,15 +64,14 @@ export function showCut (id, n, what)
 
 export const count = (n) => Number (n || 0).toLocaleString ('en');
 
+/* The rule is that of base/duration.h. */
 export function duration (ms)
 {
-    const units = [['d', 86400000], ['h', 3600000], ['min', 60000], ['s', 1000]];
+    const units = [['d', 86400000, 2], ['h', 3600000, 2], ['min', 60000, 2], ['s', 1000, 1], ['ms', 1, 1]];
     if (ms < 1)
-        return `${Math.round (ms * 1000)} µs`;
-    if (ms < 10000)
-        return ms < 1000 ? `${Math.round (ms)} ms` : `${(ms / 1000).toFixed (1)} s`;
-    const [name, size] = units.find (([, size]) => ms >= 2 * size) ?? units[3];
-    return `${Math.round (ms / size)} ${name}`;
+        return ms ? `${Math.round (ms * 1000)} µs` : '0 s';
+    const [name, size] = units.find (([, size, least]) => ms >= least * size);
+    return `${ms < 10 * size ? Math.round (10 * ms / size) / 10 : Math.round (ms / size)} ${name}`;
 }
 
 export function bytes (n)
