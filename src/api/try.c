@@ -163,7 +163,7 @@ static bool run (const tried_program *trial, const char *role, uint64_t limit_ns
                                  .arguments = (const char *const *)trial->argv,
                                  .outputs = outputs,
                                  .input = input >= 0 ? &input : NULL};
-    uint64_t began_ns = pxi_clock_ns (), now_ns = began_ns;
+    uint64_t began_ns = pxi_clock_ns (), now_ns;
     setenv (PXI_TRY_VARIABLE, role, 1);
     int result = outputs[0] < 0 || outputs[1] < 0 ? errno : pxi_child_start (&child, &plan);
     if (result)

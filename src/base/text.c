@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "base/error.h"
 #include "base/file.h"
 
@@ -87,6 +88,7 @@ static void shorten (pxi_text *text, size_t size)
 
 static px_err decode (pxi_text *raw, pxi_text *text, char *why)
 {
+    PXI_ASSERT (raw->bytes);
     if (pxi_text_is_utf16 (raw->bytes, raw->size))
         return decode_utf16 (raw, text, why);
     *text = *raw;
