@@ -54,6 +54,7 @@
  *     job.h        root tasks from outside: submit, wait, watch, cancel; px_job_run ()
  *     main.h       px_start () and px_main (): a program with a peer and `--px-` options
  *     attach.h     jobs that outlive the process that submitted them
+ *     bulletin.h a message from one task to all tasks of its job
  *     talk.h       root tasks that get inputs and tell results while they run
  *     wait.h       blocking calls that return when their task is cancelled
  *     ask.h        questions of any task to the application that submitted its job
@@ -72,6 +73,7 @@
 #include <peerexec/ask.h>
 #include <peerexec/attach.h>
 #include <peerexec/branch.h>
+#include <peerexec/bulletin.h>
 #include <peerexec/buffer.h>
 #include <peerexec/call.h>
 #include <peerexec/call_control.h>

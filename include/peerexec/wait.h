@@ -5,9 +5,9 @@
  *     while (!input.revents)
  *         PX_TRY (px_task_poll (task, &input, 1, PX_FOREVER));
  *
- * Both waits also return PX_OK after px_task_wake (), when a px_best () value of the job improves, and spuriously. So
- * call them in a loop that checks its condition before each call. An event between the check and the call is not
- * lost: the call then returns at once. */
+ * Both waits also return PX_OK after px_task_wake (), when a px_best () value or the bulletin of the job changes, and
+ * spuriously. So call them in a loop that checks its condition before each call. An event between the check and the
+ * call is not lost: the call then returns at once. */
 #ifndef PEEREXEC_WAIT_H
 #define PEEREXEC_WAIT_H
 

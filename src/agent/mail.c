@@ -800,8 +800,9 @@ void pxi_mail_send (pxi_agent *agent, const pxi_action *action)
     pxi_printing_sends (agent, action);
     pxi_bytes *frames[PXI_FRAMES_MAX];
     pxi_best bests[PXI_BESTS_MAX];
+    pxi_bulletin bulletin;
     pxi_message told = *message;
-    pxi_best_tell (agent, &told, bests);
+    pxi_best_tell (agent, &told, bests, &bulletin);
     frames[0] = pxi_codec_encode (&told);
     if (!frames[0])
         return; /* out of memory: as good as lost on the way */

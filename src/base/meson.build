@@ -1,5 +1,5 @@
 base_src = files(
-  'activity.c', 'affinity.c', 'assert.c', 'best.c', 'bytes.c', 'capacity.c', 'cgroup.c', 'child.c', 'clock.c', 'compat.c', 'descendants.c', 'descriptor.c',
+  'activity.c', 'affinity.c', 'assert.c', 'best.c', 'bulletin.c', 'bytes.c', 'capacity.c', 'cgroup.c', 'child.c', 'clock.c', 'compat.c', 'descendants.c', 'descriptor.c',
   'digest.c', 'disk.c', 'duration.c', 'error.c', 'file.c', 'findings.c', 'fixed.c', 'heap.c', 'log.c', 'map.c', 'names.c', 'origin.c', 'print.c', 'prng.c', 'schedule.c', 'spelling.c',
   'secrets.c', 'slice.c', 'steps.c', 'text.c', 'thread.c', 'zpl.c')
 # A header instead of a compiler argument: only files with delay points are compiled again when the option changes.

@@ -7,7 +7,8 @@ fuse_dep = dependency('fuse3', version: '>=3.3.0', include_type: 'system').parti
 # Both the submitter and px_command.so have these.
 commands_shared_src = files('support/table.c', 'support/text.c',
   'template/plus.c', 'template/shell.c', 'template/template.c',
-  'protocol/detached.c', 'protocol/label.c', 'protocol/outputs.c', 'protocol/place.c', 'protocol/records.c',
+  'protocol/detached.c', 'protocol/label.c', 'protocol/live_output.c',
+  'protocol/outputs.c', 'protocol/place.c', 'protocol/records.c',
   'host/fingerprint.c', 'host/locks.c', 'host/paths.c', 'host/programs.c', 'host/system.c', 'host/variables.c',
   'policy/causes.c', 'policy/control.c', 'policy/describe.c', 'policy/fallback.c', 'policy/pacing.c',
   'policy/permissions.c', 'policy/rerun.c')
@@ -47,13 +48,14 @@ commands_run_src = commands_coordinator_src + files('files/snapshot.c', 'files/v
   'client/advice.c', 'client/idle.c', 'client/misplaced.c',
   'client/saved.c', 'client/settings.c', 'client/sharing.c', 'client/stopping.c')
 commands_dispatch_src = files('cc/answers.c', 'cc/away.c', 'cc/dispatcher.c', 'cc/hosts.c', 'cc/policies.c',
-  'cc/request.c', 'cc/streamed.c', 'cc/toolchain.c') + commands_coordinator_src
+  'cc/request.c', 'cc/toolchain.c') + commands_coordinator_src
 
 px_command_src = files('worker/attempt.c', 'worker/blame.c', 'worker/drain.c', 'worker/gate.c', 'worker/sampling.c',
   'worker/copy/copy.c', 'worker/copy/fetch.c', 'worker/copy/host.c', 'worker/copy/observer.c',
   'worker/copy/calls.c', 'worker/copy/request.c',
   'worker/copy/interpreters.c', 'worker/copy/restarts.c', 'worker/copy/scan.c', 'worker/copy/status.c', 'worker/copy/tracer.c',
-  'worker/in_place.c', 'worker/mounts.c', 'worker/launch.c', 'worker/lead.c', 'worker/limits.c', 'worker/outflow.c', 'worker/publish.c',
+  'worker/in_place.c', 'worker/mounts.c', 'worker/launch.c', 'worker/lead.c', 'worker/limits.c', 'worker/outflow.c',
+  'worker/preview.c', 'worker/publish.c',
   'worker/download.c', 'worker/reserve.c', 'worker/run.c', 'worker/server.c', 'worker/setup.c', 'worker/slots.c', 'worker/spooled.c',
   'worker/store.c', 'worker/survey.c', 'worker/suspend.c', 'worker/upload.c', 'worker/usage.c', 'worker/wait.c', 'worker/watch.c', 'worker/work.c',
   'worker/root/blocks.c', 'worker/root/fuse.c',

@@ -111,7 +111,7 @@ typedef enum pxi_event_kind {
      * before the first PXI_EV_JOIN. Their blobs are the core's */
     PXI_EV_RESTORE,
 
-    /* job: one of its best values (px_best ()) is better than what this peer has told */
+    /* job: one of its best values (px_best ()), or its bulletin, is newer than what this peer has told */
     PXI_EV_BETTER,
 
     /* count: slots of this peer whose processors other peers of its host use now. peer: one of these that yields its

@@ -713,11 +713,12 @@ typedef struct pxi_message {
     bool has_bytes;
     uint64_t blob; /* local handle of those bytes */
 
-    /* Best values that tasks of one job have found (base/best.h). The driver adds them to messages of any kind; the
+    /* The best values (base/best.h) and the bulletin of one job. The driver adds them to messages of any kind; the
      * core may name the job, if the body does not. */
     pxi_job_id best_job;
     uint32_t n_bests;
     const struct pxi_best *bests;
+    const struct pxi_bulletin *bulletin; /* NULL = none */
 
     union {                        /* only the member of its kind is valid; a LEAVE has none */
         pxi_gossip_message gossip; /* HELLO, WELCOME, GOSSIP, GOSSIP_REPLY */

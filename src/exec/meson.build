@@ -1,5 +1,5 @@
 exec_src = files('array.c', 'async.c', 'call.c', 'call_loop.c', 'order.c', 'orphans.c',
-  'shuffle.c', 'steps.c', 'away.c', 'barrier.c', 'batch.c', 'best.c', 'branch.c', 'broadcast.c', 'chunks.c', 'convenience.c', 'cycle.c',
+  'shuffle.c', 'steps.c', 'away.c', 'barrier.c', 'batch.c', 'best.c', 'branch.c', 'broadcast.c', 'bulletin.c', 'chunks.c', 'convenience.c', 'cycle.c',
   'data.c', 'deque.c', 'elsewhere.c', 'fiber.c', 'file.c', 'guard.c', 'keep.c', 'lanes.c', 'nesting.c', 'overdue.c',
   'pool.c', 'port.c', 'prepare.c', 'proxy.c', 'question.c', 'range.c', 'read.c', 'resources.c', 'reuse.c', 'row.c', 'run.c', 'spawn.c', 'stack.c', 'stacks.c',
   'cache_file.c', 'starved.c', 'stock.c', 'talk.c', 'task.c', 'wait.c', 'watch.c')

@@ -994,6 +994,7 @@ int pxi_pool_new (const pxi_executor_config *config, pxi_executor **executor)
     }
     memset (pool->threads, 0, threads_size);
     pxi_best_begin (pool);
+    pxi_bulletin_begin (pool);
     look_at_tasks (pool, config->module);
     pthread_mutex_lock (&pool->lock);
     set_over (pool);

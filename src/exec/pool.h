@@ -33,6 +33,8 @@ bool pxi_pool_hurry (pxi_executor *executor);
 /* best.c: choose the table of a new pool. This call also has the linker take px_best_at () from a static library, where
  * tasks refer to it only weakly. */
 void pxi_best_begin (pxi_pool *pool);
+/* bulletin.c: the same for the board of a new pool. */
+void pxi_bulletin_begin (pxi_pool *pool);
 
 /* guard.c: write the full name of an item's task; NULL = only that of the module. A signal handler may call this. */
 void pxi_pool_name_task (const pxi_pool *pool, const pxi_item *item, char name[PX_TASK_NAME_SIZE]);

@@ -16,6 +16,7 @@
 
 #include "base/activity.h"
 #include "base/best.h"
+#include "base/bulletin.h"
 #include "base/bytes.h"
 #include "base/origin.h"
 #include "base/prng.h"
@@ -214,7 +215,7 @@ typedef enum pxi_notice_kind {
     PXI_NOTE_DEVICE_WRONG,  /* a chunk that a device did differs from C's */
     PXI_NOTE_CLOSED,        /* nothing follows */
     PXI_NOTE_DIED,          /* only of processes: no FINISHED follows for its runs */
-    PXI_NOTE_BETTER,        /* a task has found a best value */
+    PXI_NOTE_BETTER,        /* a task has found a best value, or posted a bulletin */
     PXI_NOTE_REQUEST,       /* a subtask waits until it is known whether others have its result */
     PXI_NOTE_SETTLED,       /* a subtask that has asked so is over */
     PXI_NOTE_KEEP,          /* a subtask of a root has a result that other runs of the root need */
@@ -492,6 +493,7 @@ typedef struct pxi_executor_config {
     bool devices;        /* this peer has some, or looks for them */
     bool has_broadcasts; /* broadcast data may exceed input_size_max, which is the default */
     pxi_bests *bests;    /* what tasks have found; NULL = the pool has a table of its own */
+    pxi_board *board;    /* with the job's bulletin; NULL = the pool has one of its own */
     /* time so far in which tasks were suspended, which their limits do not count; NULL = none */
     const _Atomic uint64_t *suspended_ns;
     pxi_activity *activity;   /* what its threads tell of their work; NULL = nothing */

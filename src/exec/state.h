@@ -452,6 +452,7 @@ struct pxi_pool {
     _Atomic uint64_t tunables[PXI_TUNABLES_MAX]; /* hashes of names already reported to the agent */
     char *strings;                               /* memory for the strings of `config` */
     pxi_bests bests;                             /* where config.bests is none of others */
+    pxi_board board;                             /* the same for config.board */
     pxi_thread *threads;
     _Atomic uint32_t n_threads;
     _Atomic uint32_t n_ready;

@@ -17,8 +17,8 @@
 
 enum {
     /* Largest forms on the wire, tags and lengths included. */
-    /* every single field of an envelope at once, all best values, a need, steps, demands */
-    PLAIN_SIZE_MAX = 1790 + 32 * PXI_DEMANDS_MAX,
+    /* every single field of an envelope at once, all best values, a bulletin, a need, steps, demands */
+    PLAIN_SIZE_MAX = 1870 + 32 * PXI_DEMANDS_MAX,
     RECORD_SIZE_MAX = 75 + 8 * PXI_PEER_MODULES_MAX + PXI_NAME_SIZE,
     ATTEMPT_SIZE_MAX = 260,
     ORPHAN_SIZE_MAX = 3 * 8 + 5,
@@ -74,8 +74,12 @@ static void set_best (const pxi_best *best, Pxi__Wire__Best *out)
 static void set_bests (pxi_arena *arena, const pxi_message *message, envelope *out)
 {
     PXI_ASSERT (message->n_bests <= PXI_BESTS_MAX);
-    if (!message->n_bests)
+    if (message->bulletin) {
+        SET (out, bulletin_version, message->bulletin->version);
+        SET_BYTES (out, bulletin, message->bulletin->bytes, message->bulletin->size);
+    } else if (!message->n_bests) {
         return;
+    }
     SET_LIST (out, bests, arena, message->n_bests, set_best (&message->bests[at], out->bests[at]));
     SET (out, best_origin, message->best_job.origin);
     SET (out, best_number, message->best_job.number);
@@ -155,7 +159,14 @@ static px_err take_bests (const envelope *in, pxi_decoded *decoded, char *why)
         memcpy (decoded->bests[i].name, name->data, name->len);
         decoded->bests[i].value = in->bests[i]->value;
     }
-    if (!in->n_bests)
+    CHECK (in->bulletin.len <= PXI_BULLETIN_SIZE_MAX && !in->bulletin.len == !in->bulletin_version,
+           "it contains a bulletin of %zu bytes, or one without a version", in->bulletin.len);
+    if (in->bulletin_version) {
+        decoded->bulletin =
+            (pxi_bulletin){.version = in->bulletin_version, .size = in->bulletin.len};
+        memcpy (decoded->bulletin.bytes, in->bulletin.data, in->bulletin.len);
+        decoded->message.bulletin = &decoded->bulletin;
+    } else if (!in->n_bests)
         return PX_OK; /* then it is of no job */
     decoded->message.best_job = (pxi_job_id){in->best_origin, in->best_number};
     decoded->message.n_bests = (uint32_t)in->n_bests;

@@ -9,6 +9,7 @@
 #include <peerexec/error.h>
 
 #include "base/best.h"
+#include "base/bulletin.h"
 #include "base/bytes.h"
 #include "base/steps.h"
 #include "core/message.h"
@@ -28,6 +29,7 @@ typedef struct pxi_decoded {
     pxi_message message;
     void *memory, *orphans;
     pxi_best bests[PXI_BESTS_MAX]; /* of the message */
+    pxi_bulletin bulletin;         /* the same */
     char need[PXI_NEED_SIZE];      /* the same */
     char steps[PXI_STEPS_SIZE];    /* the same */
     pxi_demand demands[PXI_DEMANDS_MAX];

@@ -5,6 +5,7 @@
 #include <peerexec/peer.h>
 
 #include "base/best.h"
+#include "base/bulletin.h"
 #include "base/steps.h"
 #include "core/need.h"
 
@@ -369,6 +370,8 @@ static void add_bests (pxi_message *message, uint32_t n)
     static const pxi_best bests[PXI_BESTS_MAX] = {
         {"length", 812}, {"of-31-bytes-with-\xff-and-\n-in-it-", -1e300}, {"c", 0}, {"d", -0.5}};
     message->best_job = n ? (pxi_job_id){UINT64_MAX, UINT64_MAX} : (pxi_job_id){0};
+    static const pxi_bulletin bulletin = {UINT64_MAX, PXI_BULLETIN_SIZE_MAX, "stop\0now"};
+    message->bulletin = n % 2 ? &bulletin : NULL;
     message->bests = bests;
     message->n_bests = n < 4 ? n : 4;
 }
@@ -720,7 +723,8 @@ bool wire_message_same (const pxi_message *a, const pxi_message *b)
     const common of[] = {common_of (a), common_of (b)};
     bool same = SAME (kind) && SAME (from) && SAME (from_incarnation) && SAME (to) &&
                 SAME (to_incarnation) && SAME (to_anchor) && SAME (detect_ms) && SAME (has_bytes) &&
-                SAME (best_job) && SAME (n_bests);
+                SAME (best_job) && SAME (n_bests) && !a->bulletin == !b->bulletin &&
+                (!a->bulletin || !memcmp (a->bulletin, b->bulletin, sizeof *a->bulletin));
     for (uint32_t i = 0; same && i < a->n_bests; i++)
         same = strcmp (a->bests[i].name, b->bests[i].name) == 0 &&
                !(a->bests[i].value < b->bests[i].value || a->bests[i].value > b->bests[i].value);

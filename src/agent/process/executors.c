@@ -48,6 +48,7 @@ static void fill_config (pxi_agent_executor *executor, const pxi_spec *spec,
         .devices = agent->devices != NULL,
         .has_broadcasts = agent->has_broadcasts,
         .bests = &executor->bests,
+        .board = &executor->board,
         .origin = agent->origin,
         .notify = pxi_agent_notify,
         .notify_context = executor,
@@ -404,12 +405,12 @@ void pxi_executors_trim (pxi_agent *agent)
         malloc_trim (0);
 }
 
-/* ---- best values ----------------------------------------------------------------------------- */
+/* ---- best values and bulletins --------------------------------------------------------------- */
 
 /* The best values of px_best () between peers. Tasks and the agent share a table for each executor, and the agent adds
  * the values of one job to each message about work, whatever else that says. If a value gets better, the core sends
  * such a message soon. Values that are lost come again with the next message, and a peer that never gets one only
- * computes more. */
+ * computes more. A job's bulletin spreads in the same way. */
 
 static pxi_bests *table_of (pxi_agent_executor *executor)
 {
@@ -417,7 +418,14 @@ static pxi_bests *table_of (pxi_agent_executor *executor)
                              : &executor->bests;
 }
 
-void pxi_best_tell (pxi_agent *agent, pxi_message *message, pxi_best values[PXI_BESTS_MAX])
+static pxi_board *board_of (pxi_agent_executor *executor)
+{
+    return executor->process ? pxi_verdict_board (executor->process->client->page)
+                             : &executor->board;
+}
+
+void pxi_best_tell (pxi_agent *agent, pxi_message *message, pxi_best values[PXI_BESTS_MAX],
+                    pxi_bulletin *bulletin)
 {
     const pxi_job_id id = message->best_job.origin ? message->best_job : pxi_message_job (message);
     if (message->kind < PXI_PROBE)
@@ -431,13 +439,19 @@ void pxi_best_tell (pxi_agent *agent, pxi_message *message, pxi_best values[PXI_
     message->best_job = executor->job_id;
     message->n_bests = pxi_bests_read (table_of (executor), values);
     message->bests = values;
+    *bulletin = pxi_board_read (board_of (executor));
+    message->bulletin = bulletin->version ? bulletin : NULL;
 }
 
 void pxi_best_hear (pxi_agent *agent, const pxi_message *message)
 {
-    const pxi_agent_job *job = message->n_bests ? pxi_jobs_find (agent, message->best_job) : NULL;
-    bool is_better = false;
-    for (uint32_t i = 0; job && job->executor && i < message->n_bests; i++) {
+    const pxi_agent_job *job =
+        message->n_bests || message->bulletin ? pxi_jobs_find (agent, message->best_job) : NULL;
+    if (!job || !job->executor)
+        return;
+    bool is_better = message->bulletin &&
+                     pxi_board_write (board_of (job->executor), PXI_BOARD_AGENT, message->bulletin);
+    for (uint32_t i = 0; i < message->n_bests; i++) {
         double best;
         is_better |= pxi_bests_lower (table_of (job->executor), message->bests[i].name,
                                       message->bests[i].value, &best);

@@ -37,6 +37,7 @@ typedef struct pxi_agent_executor {
     pxi_note_surplus range;  /* its last report; n_items 0 = it has no range for devices */
     uint64_t values_key;     /* of the variables that travel with its job; 0 = there are none */
     pxi_bests bests;         /* of tasks in this process; a process has its own table */
+    pxi_board board;         /* the same for their job's bulletin */
     struct pxi_sheet *sheet; /* in which it tells of its work; NULL = nothing */
     pxi_list runs, takes, branches, asks;
     pxi_list in_agent;
@@ -73,9 +74,11 @@ void pxi_executors_free (pxi_agent_executor *executor);
  * their executor, at whose end the heap is trimmed. */
 void pxi_executors_trim (pxi_agent *agent);
 
-/* Add the values that tasks have found to a message that is about to be sent. `values` is room for them. */
-void pxi_best_tell (pxi_agent *agent, pxi_message *message, pxi_best values[PXI_BESTS_MAX]);
-/* Pass the values of a message on to tasks here. */
+/* Add a job's best values and its bulletin to a message that is about to be sent. The last arguments are room for
+ * them. */
+void pxi_best_tell (pxi_agent *agent, pxi_message *message, pxi_best values[PXI_BESTS_MAX],
+                    pxi_bulletin *bulletin);
+/* Pass those of a received message on to tasks here. */
 void pxi_best_hear (pxi_agent *agent, const pxi_message *message);
 
 #endif

@@ -22,7 +22,7 @@
 
 enum {
     /* Raise it with each change of the frames or of the shared page (verdict.h). */
-    PXI_PIPE_VERSION = 3,
+    PXI_PIPE_VERSION = 4,
     /* subtasks in one frame: agent/notices.c asks for more in several */
     PXI_PIPE_TAKEN_MAX = PXI_DISPATCH_MAX,
     PXI_PIPE_PARTS_MAX = 2 * PXI_PIPE_TAKEN_MAX, /* input and shared input of each */

@@ -291,6 +291,7 @@ px_err pxi_process_open (pxi_process *process, const pxi_executor_config *config
     process->state = PXI_PROCESS_OPEN;
     memset (process->shared, 0, sizeof process->shared);
     pxi_bests_clear (pxi_verdict_bests (process->page));
+    memset (pxi_verdict_board (process->page), 0, sizeof (pxi_board));
     pxi_frame frame = {.header = {.kind = PXI_FRAME_OPEN, .meta_size = sizeof *open, .n_parts = 1}};
     frame.meta = open;
     frame.parts[0] = pxi_bytes_acquire (spec);

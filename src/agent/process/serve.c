@@ -209,6 +209,7 @@ static bool open_pool (exec_server *server, const pxi_frame *frame)
         .devices = open->devices != 0,
         .has_broadcasts = open->has_broadcasts != 0,
         .bests = server->host.page ? pxi_verdict_bests (server->host.page) : NULL,
+        .board = server->host.page ? pxi_verdict_board (server->host.page) : NULL,
         .activity = activity,
         .suspended_ns =
             server->host.page ? &pxi_verdict_suspension (server->host.page)->total_ns : NULL,

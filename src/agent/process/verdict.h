@@ -20,6 +20,7 @@ enum {
     PXI_HANDBACK_OFFSET = 1408,
     PXI_SUSPENSION_OFFSET = 1984,
     PXI_BESTS_OFFSET = 2048,
+    PXI_BOARD_OFFSET = 2560,
     PXI_BACKTRACE_OFFSET = 3072,
     PXI_SHARED_PAGE_SIZE = 4096,
     PXI_BACKTRACE_SIZE = PXI_SHARED_PAGE_SIZE - PXI_BACKTRACE_OFFSET
@@ -107,8 +108,15 @@ static inline pxi_handback *pxi_verdict_handback (px_executor_page *page)
 /* Return the table of px_best () in the memory that an executor shares with its peer. */
 static inline pxi_bests *pxi_verdict_bests (px_executor_page *page)
 {
-    static_assert (PXI_BESTS_OFFSET + sizeof (pxi_bests) <= PXI_BACKTRACE_OFFSET, "fits the page");
+    static_assert (PXI_BESTS_OFFSET + sizeof (pxi_bests) <= PXI_BOARD_OFFSET, "fits the page");
     return (pxi_bests *)(void *)((char *)page + PXI_BESTS_OFFSET);
+}
+
+/* The same for the job's bulletin. */
+static inline pxi_board *pxi_verdict_board (px_executor_page *page)
+{
+    static_assert (PXI_BOARD_OFFSET + sizeof (pxi_board) <= PXI_BACKTRACE_OFFSET, "fits the page");
+    return (pxi_board *)(void *)((char *)page + PXI_BOARD_OFFSET);
 }
 
 /* Return the backtrace of a crash. Each of its lines begins with a newline. */

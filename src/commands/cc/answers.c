@@ -122,14 +122,15 @@ void answers_tell_stay (dispatcher *by, client *call, const char *why)
 /* A short recipe's output comes with its result, so that a failed attempt leaves no trace. */
 void answers_send_early (client *call)
 {
-    for (uint64_t i = 0; i < 2; i++) {
-        text *unsent = &call->early.unsent[i];
-        if (unsent->size && !unsent->failed && (i || (call->asked.flags & CALL_STREAMS_OUTPUT))) {
-            channel_put (&call->channel, (driver_kind)CALL_EARLY, i, unsent->bytes, unsent->size,
-                         NULL, 0);
+    for (uint64_t i = 0; i < LIVE_STREAMS; i++) {
+        const text *stream = &call->early.streams[i];
+        const size_t n_sent = call->early.n_taken[i];
+        if (stream->size > n_sent && (i || (call->asked.flags & CALL_STREAMS_OUTPUT))) {
+            channel_put (&call->channel, (driver_kind)CALL_EARLY, i, stream->bytes + n_sent,
+                         stream->size - n_sent, NULL, 0);
             call->has_printed = true;
         }
-        unsent->size = 0;
+        call->early.n_taken[i] = stream->size;
     }
 }
 

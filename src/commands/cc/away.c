@@ -42,9 +42,7 @@ void away_send (dispatcher *by, client *call)
     options.why = why;
     options.part_of = by->build;
     options.question_context = by->maker.coordinator;
-    options.output = call->kind ? streamed_take : NULL;
-    options.output_context = &call->early;
-    streamed_clear (&call->early);
+    live_output_clear (&call->early);
     call->stays = true; /* it leaves once */
     call->n_starts++;
     const char *obstacle = request_make (&by->maker, &call->asked, &call->request, &call->sent);
@@ -237,6 +235,20 @@ void away_watch (dispatcher *by, client *call)
     away_discard (by, call, WASTE_LOST, AWAY_LOST);
     strcpy (call->host, progress.peer);
     call->started_ns = px_now_ns ();
+}
+
+void away_take_output (dispatcher *by)
+{
+    const text chunks = coordinator_take_output (by->maker.coordinator);
+    const char *at = chunks.size ? chunks.bytes : "", *end = at + chunks.size;
+    live_chunk chunk;
+    for (const char *bytes; (bytes = live_output_next (&at, end, &chunk));) {
+        EACH_CLIENT (call, by) {
+            if (call->away_ns && call->sent.serial && call->sent.serial == chunk.serial)
+                live_output_add (&call->early, &chunk, bytes);
+        }
+    }
+    free (chunks.bytes);
 }
 
 void away_blame (dispatcher *by, client *call)

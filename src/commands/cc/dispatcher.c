@@ -102,7 +102,7 @@ static void client_free (dispatcher *in, client *freed)
 {
     pxi_list_remove (&freed->in_all);
     in->n_clients--;
-    streamed_clear (&freed->early);
+    live_output_clear (&freed->early);
     free (freed->errors.bytes);
     free (freed->request.bytes);
     free (freed);
@@ -354,6 +354,7 @@ void dispatcher_run (int listener, hosts *with, const char *const *secrets, bool
         own.wake_ns = coordinator_tick (own.maker.coordinator, 0);
         if (own.n_clients)
             wake_at (&own, px_deadline_ns (COORDINATOR_TICK_NS));
+        away_take_output (&own);
         decide (&own);
         answers_flush (&own);
         answers_tell_sums (&own);

@@ -7,7 +7,7 @@
 #include "base/list.h"
 #include "commands/cc/hosts.h"
 #include "commands/cc/request.h"
-#include "commands/cc/streamed.h"
+#include "commands/protocol/live_output.h"
 #include "commands/policy/fallback.h"
 #include "commands/policy/waste.h"
 #include "core/limits.h"
@@ -32,7 +32,7 @@ typedef struct client {
     uint64_t kind;                   /* of a recipe, as in fallback.h; 0 = it is none */
     fallback_key key;                /* of a recipe */
     bool is_probe;
-    streamed early;
+    live_output early;
     bool has_printed;   /* the client has got some of that */
     bool is_told;       /* of its last discarded attempt */
     uint64_t failed_ns; /* run time of a remote failure */
@@ -95,6 +95,8 @@ void away_stage (dispatcher *by, const client *call, const px_outcome *outcome);
 void away_take_job (dispatcher *by, client *call, const px_outcome *outcome);
 /* Note which host runs the call. */
 void away_watch (dispatcher *by, client *call);
+/* Add the live output that has arrived to its calls. */
+void away_take_output (dispatcher *by);
 /* A call that has failed on another host has succeeded here. */
 void away_blame (dispatcher *by, client *call);
 

@@ -244,7 +244,7 @@ static void cancel (struct run *in, uint64_t id)
         return;
     }
     EACH_COMMAND (at, in)
-    at->is_cancelled |= id && id <= UINT32_MAX && at->item.number == id; /* as fleet_kill () */
+    at->is_cancelled |= id && at->item.number == id;
     if (in->driver.kill_ns == PX_FOREVER)
         in->driver.kill_ns = 0;
 }
@@ -317,11 +317,10 @@ static bool take_message (struct run *in, channel_message *message)
 /* End a cancelled DRIVEN_PREPARES without its host, which may be slow, unless its files are being committed. */
 static void withdraw (struct run *in, struct command *start)
 {
-    coordinator *files = fleet_coordinator (in->fleet);
     const char *host = start->attempts[0].last.peer;
     const uint64_t age_ns = px_now_ns () - start->begun_ns;
     const rerun_host *known = rerun_find (&in->policy, host, false);
-    if (!start->is_away || (files && !coordinator_accept (files, start->serial)))
+    if (!start->is_away || !fleet_accept (in->fleet, start->serial))
         return;
     if (age_ns >= SLOW_START_NS + pxi_fixed_patience_ns () && *host &&
         !fleet_is_here (in->fleet, host) && !(known && known->n_successes) &&
@@ -359,8 +358,10 @@ static void kill_next (struct run *in)
     }
     in->driver.killed = next < UINT64_MAX ? next : first;
     in->driver.kill_ns = n ? px_deadline_ns (KILL_NS) : PX_FOREVER;
-    if (n)
-        fleet_kill (in->fleet, (uint32_t)in->driver.killed);
+    if (!n)
+        return;
+    in->order.killed = in->driver.killed;
+    fleet_order (in->fleet, &in->order);
 }
 
 static void hang_up (struct run *in, const char *fault)

@@ -68,8 +68,8 @@ typedef struct lane {
     px_job *job; /* NULL = the lane is free */
     fleet_terms terms;
     uint64_t n_sent, n_ended; /* pieces; the latter only of persistent workers */
-    pthread_t threads[2];     /* for results, and for --line-buffer */
-    int n_threads;
+    pthread_t thread;
+    bool has_thread;
     bool has_state;  /* its workers may keep values or suspended tasks */
     bool is_refused; /* fleet_take () has returned its end */
     atomic_bool is_over;
@@ -95,16 +95,17 @@ struct fleet {
     lane *waiting_for;         /* in this lane */
     uint32_t n_waiting, batch;
     uint64_t n_begun;
-    uint32_t killed;      /* by the last fleet_kill (); 0 = none */
-    uint32_t n_slots;     /* at the last fleet_look () */
-    text collected;       /* pieces of a detached job */
-    watch_t watch;        /* of its submission */
-    bool is_over;         /* the first job has ended, and all that it has told was returned */
-    bool is_cancelled;    /* by fleet_cancel () */
-    bool has_roots;       /* a result has come from a virtual root */
+    command_orders orders;
+    uint32_t n_slots;  /* at the last fleet_look () */
+    text collected;    /* pieces of a detached job */
+    watch_t watch;     /* of its submission */
+    bool is_over;      /* the first job has ended, and all that it has told was returned */
+    bool is_cancelled; /* by fleet_cancel () */
+    bool has_tickets;  /* the coordinator decides which results count, or receives large outputs */
+    bool has_roots;    /* a result has come from a virtual root */
     pthread_mutex_t lock; /* protects what follows */
     struct heard *first, *last;
-    text printed, heartbeats;
+    text heartbeats;
     system_news news;
 };
 
@@ -261,7 +262,6 @@ static bool open_local (fleet *of, const fleet_plan *plan, const char *module, c
     options.cluster = cluster_choose (plan->cluster, plan->join || plan->n_local || plan->key);
     options.slots = local_slots (plan);
     options.executor = executor;
-    options.return_output = plan->head.streams;
     options.name = *of->reserve ? of->reserve : NULL;
     of->local_peer = open_peer (&options, plan, module);
     return of->local_peer != NULL;
@@ -388,20 +388,6 @@ static void make_input (fleet *of)
     place_add (&of->input, plan->place);
 }
 
-/* A line that is lost here arrives with the result of its command. */
-static void add_output (void *context, const px_output *printed)
-{
-    fleet *of = context;
-    const char *last =
-        printed->text_size ? memrchr (printed->text, '\n', printed->text_size) : NULL;
-    if (!last)
-        return;
-    pthread_mutex_lock (&of->lock);
-    text_add (&of->printed, printed->text, (size_t)(last + 1 - printed->text));
-    pthread_mutex_unlock (&of->lock);
-    wakeup_ring (NULL);
-}
-
 static px_err submit (lane *to, px_job_options *options, const text *input, char *why)
 {
     char need[3 * PXI_NEED_SIZE], name[PX_JOB_NAME_SIZE];
@@ -425,8 +411,6 @@ static px_err submit (lane *to, px_job_options *options, const text *input, char
     all.need = need;
     all.numbers = numbers;
     all.n_numbers = n;
-    all.output = plan->head.streams ? add_output : NULL;
-    all.output_context = to->in;
     all.question_context = to->in->coordinator;
     all.why = why;
     return input->failed
@@ -609,7 +593,7 @@ uint64_t fleet_begin (fleet *of, const fleet_command *begun)
                                        .allows_direct = !server && !begun->is_repeated &&
                                                         !of->plan.is_ordered &&
                                                         !has_live_files (&of->plan)};
-    if (of->coordinator && !of->n_waiting && !coordinator_add (of->coordinator, &ticket))
+    if (of->has_tickets && !of->n_waiting && !coordinator_add (of->coordinator, &ticket))
         fail ("inputs");
     text_add (piece, (const char *)&request, sizeof request);
     add_inputs (piece, begun->inputs, server);
@@ -635,24 +619,25 @@ void fleet_batch (fleet *of, uint32_t n)
     of->batch = !of->plan.head.server ? 1 : n < COMMAND_BATCH_MAX ? n : COMMAND_BATCH_MAX;
 }
 
-void fleet_order (fleet *of, const command_order *order)
+static void send_orders (const lane *to)
 {
-    const command_head head = {.is_order = 1, .order = *order};
-    EACH_LANE (at, of)
-        tell (at, &head, sizeof head);
+    const struct {
+        command_head head;
+        command_orders orders;
+    } message = {{.kind = MESSAGE_ORDERS}, to->in->orders};
+    tell (to, &message, sizeof message);
 }
 
-void fleet_kill (fleet *of, uint32_t number)
+void fleet_order (fleet *of, const command_orders *orders)
 {
-    const command_head head = {.is_order = COMMAND_KILLS, .killed = number};
-    of->killed = number;
+    of->orders = *orders;
     EACH_LANE (at, of)
-        tell (at, &head, sizeof head);
+        send_orders (at);
 }
 
 void fleet_abandon (fleet *of)
 {
-    const command_head head = {.is_order = COMMAND_ABANDONS};
+    const command_head head = {.kind = MESSAGE_ABANDON};
     EACH_LANE (at, of)
         tell (at, &head, sizeof head);
 }
@@ -755,7 +740,7 @@ static void add_results (const lane *from, const char *at, const char *end,
         bool is_piece = to->plan.head.server && !told.slot;
         told.serial *= is_piece ? COMMAND_BATCH_MAX : 1;
         told.serial |= (uint64_t)(from - to->lanes) << COMMAND_LANE_SHIFT;
-        if (to->coordinator && to->plan.head.server)
+        if (to->has_tickets && to->plan.head.server)
             coordinator_remove (to->coordinator, told.serial);
         for (uint32_t i = 0; i < (is_piece ? COMMAND_BATCH_MAX : 1); i++, told.serial++) {
             command_result *result = coordinator_receive (to->coordinator, &told, at + sizeof told);
@@ -872,6 +857,11 @@ void fleet_validate (fleet *of, fleet_end *ended)
     ended->is_decided |= ended->verdict.answer != COMMIT_DONE;
 }
 
+bool fleet_accept (fleet *of, uint64_t serial)
+{
+    return !of->has_tickets || coordinator_accept (of->coordinator, serial);
+}
+
 void fleet_forget (fleet *of, uint64_t serial)
 {
     if (of && of->coordinator && !of->plan.head.server)
@@ -894,14 +884,14 @@ static void *hear_all (void *context)
     while (px_job_hear (own->job, PX_FOREVER, &bytes, &size) == PX_OK) {
         command_result first = {0};
         const char *end = (const char *)bytes + size;
-        const bool is_whole = of->coordinator && outputs_next (bytes, end, &first) &&
+        const bool is_whole = of->has_tickets && outputs_next (bytes, end, &first) &&
                               !(first.flags & RESULT_IS_RECEIPT);
         const bool is_direct =
             is_whole && (of->plan.head.server ? first.slot : first.flags & RESULT_HAD_ROOT);
         const uint64_t serial = first.serial | (uint64_t)(own - of->lanes) << COMMAND_LANE_SHIFT;
         if (!is_direct || coordinator_accept (of->coordinator, serial))
             add_results (own, bytes, end, NULL,
-                         &(coordinator_accesses){.is_own = !of->coordinator});
+                         &(coordinator_accesses){.is_own = !of->has_tickets});
     }
     own->is_over = true;
     if (own != of->lanes)
@@ -910,20 +900,14 @@ static void *hear_all (void *context)
     return NULL;
 }
 
-static void *hear_output (void *context)
-{
-    const lane *own = context;
-    px_job_wait (own->job, PX_FOREVER, &(px_outcome){0});
-    return NULL;
-}
-
 /* ---- lanes ------------------------------------------------------------------------------------ */
 
 static void stop_lane (lane *of)
 {
     px_job_cancel (of->job);
-    while (of->n_threads)
-        pthread_join (of->threads[--of->n_threads], NULL);
+    if (of->has_thread)
+        pthread_join (of->thread, NULL);
+    of->has_thread = false;
 }
 
 /* The next lane in this place has the same serial numbers, so no end or ticket may be left. */
@@ -932,7 +916,7 @@ static void close_lane (lane *closed)
     fleet *of = closed->in;
     const int index = (int)(closed - of->lanes);
     stop_lane (closed);
-    for (uint64_t i = 0; of->coordinator && of->plan.head.server && i < closed->n_sent; i++)
+    for (uint64_t i = 0; of->has_tickets && of->plan.head.server && i < closed->n_sent; i++)
         coordinator_remove (of->coordinator,
                             (uint64_t)index << COMMAND_LANE_SHIFT | i * COMMAND_BATCH_MAX);
     px_job_free (&closed->job);
@@ -983,12 +967,10 @@ static int open_lane (fleet *of, fleet_terms terms, char *why)
     if (err != PX_OK)
         return FLEET_REFUSED;
     of->n_lanes += index == of->n_lanes;
-    while (made->n_threads < 1 + head.streams &&
-           !(error = pthread_create (&made->threads[made->n_threads], NULL,
-                                     made->n_threads ? hear_output : hear_all, made)))
-        made->n_threads++;
-    if (of->killed)
-        fleet_kill (of, of->killed);
+    error = pthread_create (&made->thread, NULL, hear_all, made);
+    made->has_thread = !error;
+    if (memcmp (&of->orders, &(command_orders){0}, sizeof of->orders))
+        send_orders (made);
     if (!error)
         return index;
     close_lane (made);
@@ -1126,23 +1108,13 @@ uint64_t fleet_flush (fleet *of)
     return of->n_waiting ? of->flush_ns : PX_FOREVER;
 }
 
-static text take_text (fleet *of, text *from)
-{
-    pthread_mutex_lock (&of->lock);
-    text taken = *from;
-    *from = (text){0};
-    pthread_mutex_unlock (&of->lock);
-    return taken;
-}
-
-text fleet_take_output (fleet *of)
-{
-    return take_text (of, &of->printed);
-}
-
 text fleet_take_heartbeats (fleet *of)
 {
-    return take_text (of, &of->heartbeats);
+    pthread_mutex_lock (&of->lock);
+    const text taken = of->heartbeats;
+    of->heartbeats = (text){0};
+    pthread_mutex_unlock (&of->lock);
+    return taken;
 }
 
 static void note_end (fleet *of, const fleet_end *end)
@@ -1173,7 +1145,7 @@ static void stage_batch (fleet *of)
         n += at->end.result && !at->end.is_decided;
     }
     pthread_mutex_unlock (&of->lock);
-    for (size_t i = 0; n > 1 && i < n; i++)
+    for (size_t i = 0; of->has_tickets && n > 1 && i < n; i++)
         coordinator_stage (of->coordinator, batch[i]->serial, batch[i]->result, batch[i]->output);
 }
 
@@ -1233,8 +1205,8 @@ static bool begin (fleet *made)
                                       .note_heartbeat = add_heartbeat,
                                       .note_claim = add_claim,
                                       .note_system = tell_system};
-    bool needs_coordinator = plan->exports || !plan->head.server; /* if only for large outputs */
-    if (needs_coordinator && !plan->head.is_detached &&
+    made->has_tickets = !plan->head.is_detached && (plan->exports || !plan->head.server);
+    if ((made->has_tickets || plan->head.streams) &&
         !(made->coordinator = coordinator_open (&answers)))
         return output_complain ("threads", strerror (errno));
     make_input (made);
@@ -1274,7 +1246,6 @@ void fleet_close (fleet **of)
     local_end (&closed->local);
     fleet_tell_versions (closed);
     pthread_mutex_destroy (&closed->lock);
-    free (closed->printed.bytes);
     free (closed->heartbeats.bytes);
     free (closed->waiting.bytes);
     free (closed->input.bytes);

@@ -166,14 +166,10 @@ void fleet_explain (const fleet *of, int lane, char *why, size_t size);
 bool fleet_has_lane (fleet *of, int lane);
 /* Return true for the lane of the slots of this host. */
 bool fleet_is_local_lane (const fleet *of, int lane);
-/* Return the lines that tasks have printed with --line-buffer since the last call. The caller frees them. */
-text fleet_take_output (fleet *of);
-/* The same for heartbeats, as an array of fleet_heartbeat. */
+/* Return the heartbeats since the last call, as an array of fleet_heartbeat. The caller frees it. */
 text fleet_take_heartbeats (fleet *of);
-/* Give an order to all commands that were handed out. */
-void fleet_order (fleet *of, const command_order *order);
-/* Kill the command with this number, or its persistent worker, now or before the next such call. */
-void fleet_kill (fleet *of, uint32_t number);
+/* Replace the orders for all commands that were handed out, or will be. */
+void fleet_order (fleet *of, const command_orders *orders);
 /* Let the jobs succeed without the commands that still run. Hosts kill those, and their ends do not follow. */
 void fleet_abandon (fleet *of);
 /* With head.is_detached, fleet_begin () only collects commands. Leave them to other peers, and print the id of their
@@ -193,6 +189,8 @@ uint64_t fleet_flush (fleet *of);
 void fleet_commit (fleet *of, fleet_end *ended);
 /* Decide an end whose files could not be committed now. Any other stays undecided. */
 void fleet_validate (fleet *of, fleet_end *ended);
+/* Let no further result of this start count. False: one has arrived already. */
+bool fleet_accept (fleet *of, uint64_t serial);
 /* Forget a start whose end was taken. */
 void fleet_forget (fleet *of, uint64_t serial);
 /* Say which command's turn it is, and return the next deadline, as with coordinator_tick (). */

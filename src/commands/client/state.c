@@ -138,8 +138,7 @@ void run_forget (struct command *command)
     free (command->extra.bytes);
     free (command->call.paths);
     free (command->call.strings);
-    free (command->live.bytes[0].bytes);
-    free (command->live.bytes[1].bytes);
+    live_output_clear (&command->live);
     *command = (struct command){0};
 }
 

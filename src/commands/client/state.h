@@ -29,13 +29,6 @@
 
 enum { EXIT_OTHER = 255, RUNNING_MAX = 4096, LOST_MAX = 3 };
 
-/* Lines that a command has printed so far, with --line-buffer. */
-typedef struct live {
-    uint64_t serial; /* of the start that they are from */
-    text bytes[2];
-    size_t n_printed[2];
-} live;
-
 /* An attempt of a command, as its heartbeats show it. */
 typedef struct attempt_seen {
     fleet_heartbeat last; /* attempt 0 = there is none */
@@ -96,9 +89,10 @@ struct command {
     fleet_end held;
     fleet_end before; /* the end that a start in a lane is to replace; memory NULL = none */
     bool was_kept;
-    snapshot *snapshot; /* of its last start; NULL = none */
-    text extra;         /* further paths for its next one */
-    live live;
+    snapshot *snapshot;   /* of its last start; NULL = none */
+    text extra;           /* further paths for its next one */
+    live_output live;     /* with --line-buffer */
+    uint64_t live_serial; /* of the start that has printed it */
     call_info call;
     char input[PXI_INPUT_SIZE];          /* for monitors; "" = it has not been needed yet */
     attempt_seen attempts[ATTEMPTS_MAX]; /* of its last start */
@@ -190,8 +184,8 @@ struct run {
     uint64_t started_ns;
     uint64_t limited_ns; /* when a host was last over a limit, which `limit` explains */
     char limit[LIMITS_WHY_SIZE + PX_NAME_SIZE_MAX + 3];
-    command_order order; /* the last one */
-    uint64_t cancel_ns;  /* when commands that were told to end have had their time; 0 = never */
+    command_orders order; /* the last one */
+    uint64_t cancel_ns;   /* when commands that were told to end have had their time; 0 = never */
     struct {
         uint64_t tell_ns; /* when to say that the run waits for files; UINT64_MAX = it was said */
         uint64_t n_bytes, counted_ns; /* that the peer had received, and when; 0 = never */

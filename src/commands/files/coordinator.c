@@ -116,6 +116,17 @@ bool coordinator_accept (coordinator *by, uint64_t serial)
     return counts;
 }
 
+text coordinator_take_output (coordinator *from)
+{
+    if (!from)
+        return (text){0};
+    pthread_mutex_lock (&from->lock);
+    const text taken = from->output;
+    from->output = (text){0};
+    pthread_mutex_unlock (&from->lock);
+    return taken;
+}
+
 bool coordinator_has_claims (coordinator *of)
 {
     pthread_mutex_lock (&of->lock);
@@ -212,7 +223,7 @@ coordinator_progress coordinator_progress_of (coordinator *of, uint64_t serial)
     return found;
 }
 
-/* ---- the coordinator --------------------------------------------------------------------------------- */
+/* ---- the coordinator -------------------------------------------------------------------------- */
 
 coordinator *coordinator_open (const coordinator_plan *plan)
 {
@@ -257,6 +268,7 @@ void coordinator_close (coordinator **of)
     table_clear (&closed->modes);
     table_clear (&closed->publishers);
     pxi_map_fini (&closed->by_serial);
+    free (closed->output.bytes);
     free (closed);
     *of = NULL;
 }

@@ -35,7 +35,8 @@ typedef struct coordinator_plan {
     bool
         is_persistent; /* `finish` commits, and the worker gets the new state of the files that it wrote */
     bool has_driver; /* commits serve coordinator_take_accesses (), and note their temporaries.h */
-    void (*wake) (void *context); /* asks for a coordinator_tick (); may be NULL */
+    void (*wake) (
+        void *context); /* asks for a coordinator_tick (), or announces output; may be NULL */
     /* Notified when a command starts again after a publication from `before`; NULL = there are no live files. */
     void (*note_resumed) (void *context, uint64_t number, const char *peer, const char *before);
     /* Notified of each heartbeat of an attempt whose command has no result yet; may be NULL. */
@@ -91,6 +92,8 @@ void coordinator_close (coordinator **of);
 
 /* False: out of memory. */
 bool coordinator_add (coordinator *to, const coordinator_ticket *added);
+/* Return the live_chunks that have arrived since the last call. The caller frees them. `from` may be NULL. */
+text coordinator_take_output (coordinator *from);
 /* Accept a result that came without a QUESTION_FINISH. False: that of another attempt counts. */
 bool coordinator_accept (coordinator *by, uint64_t serial);
 /* Return true if any attempt has asked to run in place. */

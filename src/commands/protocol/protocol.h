@@ -1,6 +1,12 @@
-/* Messages between peer-run and its tasks. The root `command.lead` talks with peer-run (peerexec/talk.h). Each
- * piece that it hears becomes a subtask `command.run`, on any host, and it tells each result as it comes. The root
- * `command.all` of --detach has all pieces in its input, and all results in its own: see protocol/detached.h. */
+/* The messages of a job of commands:
+ *
+ *     peer-run -> root     a command_head, with requests or orders (peerexec/talk.h)
+ *     root -> attempts     the requests as subtasks `command.run`, and the command_orders as the job's bulletin
+ *     attempt -> peer-run  questions, which also carry live output and most results (protocol/questions.h)
+ *     root -> peer-run     the command_result of each subtask
+ *
+ * That root is `command.lead`. The root `command.all` of --detach has all pieces in its input, and all results in its
+ * own: see protocol/detached.h. */
 #ifndef PXI_COMMANDS_PROTOCOL_PROTOCOL_H
 #define PXI_COMMANDS_PROTOCOL_PROTOCOL_H
 
@@ -68,7 +74,7 @@ typedef struct command_plan {
     uint64_t nice;         /* --nice; 0 = that of the executor */
     bool once;             /* a command that may have started is never started again */
     bool repeats;          /* as in template_values */
-    bool streams;          /* --line-buffer: see COMMAND_STREAM */
+    bool streams;          /* hosts send live output (protocol/live_output.h) */
     bool same_programs;    /* a host with other versions of the programs runs no commands */
     bool spares_host;      /* no peer on the host of peer-run runs commands, except its own */
     bool is_detached;      /* nobody is there to take files that travel by themselves */
@@ -122,12 +128,15 @@ static inline size_t command_packet_size (const void *head)
            ((size_t)at[0] << 24 | (size_t)at[1] << 16 | (size_t)at[2] << 8 | at[3]);
 }
 
-/* An order for all commands that were handed out, which the root passes on by px_best (). */
 typedef enum command_stop { COMMAND_GO_ON, COMMAND_START_NONE, COMMAND_END_ALL } command_stop;
-typedef struct command_order {
+
+/* The orders for all commands that were handed out. Zeros: there are none. A cancelled subtask would have no result,
+ * whereas a command that is stopped by an order still returns its output. */
+typedef struct command_orders {
     uint32_t stop;       /* command_stop */
     uint32_t timeout_ms; /* in place of the time limit of requests; 0 = theirs holds */
-} command_order;
+    uint64_t killed;     /* number of a command to kill; 0 = none */
+} command_orders;
 
 /* The first byte of a note says what the rest is. */
 enum {
@@ -139,20 +148,18 @@ enum {
     NOTE_ESTIMATE = 'E', /* see commands/protocol/estimate.h */
 };
 
-/* The beginning of a piece for the root. Notes follow, each with a NUL byte behind it, and then a request. */
-typedef struct command_head {
-    uint32_t is_order;   /* 1, COMMAND_KILLS or COMMAND_ABANDONS: nothing follows */
-    uint32_t notes_size; /* a multiple of 8: empty notes fill it */
-    union {
-        command_order order;
-        uint32_t killed; /* number of a command */
-    };
-} command_head;
+typedef enum command_message {
+    MESSAGE_PIECE,   /* notes follow, each with a NUL byte, and then requests */
+    MESSAGE_ORDERS,  /* a command_orders follows, which replaces the last one */
+    MESSAGE_ABANDON, /* the root succeeds without the commands that have not ended */
+} command_message;
 
-enum {
-    COMMAND_KILLS = 2,
-    COMMAND_ABANDONS, /* the root succeeds without the commands that have not ended */
-};
+/* The beginning of a message to the root. Detached jobs store it. */
+typedef struct command_head {
+    uint32_t kind;       /* command_message */
+    uint32_t notes_size; /* a multiple of 8: empty notes fill it */
+    uint64_t reserved;
+} command_head;
 
 /* A request to run a command. The command's inputs follow, each with a NUL byte. Last
  * come its snapshots, if any (commands/files/snapshot.h).
@@ -209,10 +216,6 @@ enum {
     COMMAND_WARNS_OF_PRIVATE_PATH = 'p', /* this output has a path in the private directory */
     COMMAND_WARNS_OF_MORE = '+',         /* without a path: further warnings did not fit */
 };
-
-/* With --line-buffer, a task prints a copy of its command's output as it comes, in lines of this beginning. The serial
- * number, the stream (0 or 1) and the offset follow, and then the bytes in hexadecimal. */
-#define COMMAND_STREAM "px-stream "
 
 /* A piece from the root. All that the command printed follows: standard output first, then standard error, then the
  * log of its files (commands/protocol/records.h), then the note, which consists of strings with their NUL bytes. */

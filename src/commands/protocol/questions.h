@@ -53,6 +53,7 @@ typedef enum question_kind {
     QUESTION_BLOCK,
     QUESTION_PACK, /* the same for the records of the pack (files/packs.h) whose index is `serial` */
     QUESTION_WAITING, /* a waiting_head follows; it only informs the monitors */
+    QUESTION_OUTPUT, /* live_chunks follow (protocol/live_output.h), for any commands of a process */
 } question_kind;
 
 /* Return false if an attempt gives up its permission for a direct result by asking this. */

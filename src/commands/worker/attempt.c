@@ -341,10 +341,10 @@ int attempt_write_log (work *of)
     of->used.size = 0;
     if (of->root && vroot_has_changes (of->root))
         vroot_keep_bytecode (of->root);
-    if (!work_order (of->task).stop)
+    if (!work_orders (of).stop)
         outflow_drain (of);
     /* A short command has written little, and saves the round trip. */
-    if (of->watch.n_beats || work_order (of->task).stop)
+    if (of->watch.n_beats || work_orders (of).stop)
         attempt_announce_end (of);
     char **returns = *of->place.returns ? work_patterns (of, of->place.returns) : NULL;
     const bool is_small = of->root && !returns && !vroot_has_changes (of->root);

@@ -191,7 +191,7 @@ static bool may_start (work *of)
     const uint64_t now_ns = pxi_clock_ns ();
     task->used_mib = find_worker_mib (of);
     /* A call that its driver has cancelled is ended right after its start. */
-    if (pacing_is_small (task) || work_is_killed (of->task, of->request->number))
+    if (pacing_is_small (task) || work_is_killed (of, of->request->number))
         return true;
     /* A task that was killed beside outputs would be killed again. */
     if (queue.next != &of->gate.in_queue ||
@@ -231,8 +231,7 @@ static bool wait_for_memory (work *of)
     uint64_t until_ns = patience_ns ? pxi_clock_ns () + patience_ns : PX_FOREVER;
     bool starts;
     pxi_list_add_last (&queue, &of->gate.in_queue);
-    for (bool is_new = true; !(starts = may_start (of)) && !work_order (of->task).stop;
-         is_new = false) {
+    for (bool is_new = true; !(starts = may_start (of)) && !work_orders (of).stop; is_new = false) {
         const uint64_t now_ns = pxi_clock_ns ();
         if (is_new && wake_ns)
             wake_by (now_ns);

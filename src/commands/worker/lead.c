@@ -16,38 +16,6 @@
 #include "commands/worker/spooled.h"
 #include "commands/worker/work.h"
 
-/* ---- orders ----------------------------------------------------------------------------------- */
-
-/* All tasks of a job share the lowest value of a name. So each order is a lower number than the one before: minus its
- * own number, with the order in the bits below. A double holds 2^19 such orders exactly. */
-enum { STOP_SHIFT = 32, NUMBER_SHIFT = 34 };
-
-static void announce (px_task *task, int64_t *n_orders, const command_order *order)
-{
-    int64_t bits =
-        ++*n_orders << NUMBER_SHIFT | (int64_t)order->stop << STOP_SHIFT | order->timeout_ms;
-    (void)px_best (task, "order", -bits);
-}
-
-command_order work_order (px_task *task)
-{
-    int64_t bound = px_best (task, "order", (int64_t)0), bits = bound ? 1 - bound : 0;
-    return (command_order){(uint32_t)(bits >> STOP_SHIFT) & 3, (uint32_t)bits};
-}
-
-/* The command to kill is a value of the same kind. */
-static void announce_kill (px_task *task, int64_t *n_kills, uint32_t number)
-{
-    (void)px_best (task, "kill", -(++*n_kills << STOP_SHIFT | number));
-}
-
-bool work_is_killed (px_task *task, uint64_t number)
-{
-    /* A finite value would be added to the job's messages. */
-    double bound = px_best_at (task, "kill", INFINITY, 0);
-    return bound < 0 && (uint32_t)(1 - (int64_t)bound) == number;
-}
-
 static px_err open_branch (px_task *task, const command_plan *plan, size_t size,
                            px_reaction_fn *react, void *context, px_branch *branch)
 {
@@ -163,7 +131,6 @@ static px_err lead (px_task *task, const void *input, size_t input_size)
     px_branch commands;
     const void *piece;
     size_t size;
-    int64_t n_orders = 0, n_kills = 0;
     const command_plan *plan = input;
     if (input_size < sizeof *plan)
         return px_task_fail (
@@ -174,14 +141,13 @@ static px_err lead (px_task *task, const void *input, size_t input_size)
     while (err == PX_OK && (err = px_task_hear (task, &piece, &size)) == PX_OK) {
         command_head head = {0};
         memcpy (&head, piece, size < sizeof head ? size : sizeof head);
-        if (head.is_order == COMMAND_ABANDONS) {
+        if (head.kind == MESSAGE_ABANDON) {
             px_branch_close (commands);
             break;
         }
-        if (head.is_order == COMMAND_KILLS)
-            announce_kill (task, &n_kills, head.killed);
-        else if (head.is_order)
-            announce (task, &n_orders, &head.order);
+        if (head.kind == MESSAGE_ORDERS)
+            err = px_task_post (task, (const char *)piece + sizeof head,
+                                pxi_above (size, sizeof head));
         else if ((err = request (task, plan, piece, size)) != PX_OK)
             break;
         else if (plan->is_driven)
@@ -251,8 +217,7 @@ typedef struct root {
     uint32_t n_successes;
     uint64_t times_ns[TIMES_MAX], ended_ns;
     halt_tally tally;
-    command_order order;
-    int64_t n_orders;
+    command_orders order;
 } root;
 
 static atomic_uint n_roots;
@@ -329,7 +294,7 @@ static void stop (root *in, command_stop how)
     if (in->order.stop >= how)
         return;
     in->order.stop = how;
-    announce (in->task, &in->n_orders, &in->order);
+    px_task_post (in->task, &in->order, sizeof in->order);
 }
 
 static int by_time (const void *a, const void *b)
@@ -350,7 +315,7 @@ static void count_success (root *in, uint64_t run_ns)
     uint64_t limit_ms =
         in->times_ns[in->n_successes / 2] / 100 * in->limits.timeout_percent / 1000000;
     in->order.timeout_ms = limit_ms < UINT32_MAX ? (uint32_t)limit_ms + 1 : UINT32_MAX;
-    announce (in->task, &in->n_orders, &in->order);
+    px_task_post (in->task, &in->order, sizeof in->order);
 }
 
 /* Keep a result in place of the one before; NULL = none. Without room for it, no further command starts. */

@@ -35,10 +35,7 @@
 #include "commands/worker/usage.h"
 #include "commands/worker/watch.h"
 
-enum {
-    PARKED_EACH = 4,    /* commands for each slot that wait for --load or --memfree without one */
-    STREAM_SIZE = 2000, /* bytes of --line-buffer in one line, which stays whole up to 4,096 */
-};
+enum { PARKED_EACH = 4 /* commands for each slot that wait for --load or --memfree without one */ };
 
 #define TURN_NS UINT64_C (1000000000) /* so long, a command waits at a host that is over a limit, */
 #define RESERVED_NS UINT64_C (250000000) /* or at one that has no room for it */
@@ -82,42 +79,21 @@ static bool open_streams (const work *of, int streams[STREAMS])
     return !request->block_size || pxi_file_write_at (streams[0], block, request->block_size, 0);
 }
 
-void work_stream (uint64_t serial, int fd, int which, uint64_t base, uint64_t *at)
-{
-    unsigned char bytes[STREAM_SIZE];
-    char line[2 * STREAM_SIZE + 80];
-    for (ssize_t n; (n = pxi_file_read_at (fd, bytes, sizeof bytes, (off_t)(base + *at))) > 0;) {
-        char *to =
-            line + sprintf (line, COMMAND_STREAM "%" PRIu64 " %d %" PRIu64 " ", serial, which, *at);
-        for (ssize_t i = 0; i < n; i++) {
-            *to++ = "0123456789abcdef"[bytes[i] >> 4];
-            *to++ = "0123456789abcdef"[bytes[i] & 15];
-        }
-        *to++ = '\n';
-        pxi_file_write (STDERR_FILENO, line, (size_t)(to - line));
-        *at += (uint64_t)n;
-    }
-}
-
 /* Wait for the program's end, and end it if nobody wants it any more or its time is up. Return false if it was. */
 static bool wait_for (work *of, pxi_child *child, const int streams[STREAMS], uint64_t start_ns,
                       pxi_child_death *death)
 {
-    uint64_t streamed[2] = {0, 0};
-    const int *outputs = of->plan->streams ? streams + 1 : NULL;
     struct pollfd events[] = {{.fd = child->fd, .events = POLLIN},
                               {.fd = of->root ? streams[GUARD] : -1, .events = POLLOUT}};
     suspend_watch (of, child->pid);
     of->watch.running = of->request->serial;
     of->watch.started_ns = pxi_clock_ns ();
-    if (outputs)
-        memcpy (of->watch.outputs, outputs, sizeof of->watch.outputs);
+    of->watch.preview = (preview){.fds = {streams[1], streams[2]}};
     for (;;) {
         suspend_look (of);
         uint64_t now_ns = pxi_clock_ns (), until_ns = work_deadline_ns (of, of->request, start_ns);
         if (now_ns >= until_ns || px_task_cancelled (of->task) ||
-            work_is_killed (of->task, of->request->number) ||
-            work_order (of->task).stop == COMMAND_END_ALL) {
+            work_is_killed (of, of->request->number) || work_orders (of).stop == COMMAND_END_ALL) {
             suspend_unwatch (of);
             launch_end (of, child, &of->plan->ending, death);
             of->result.was_ended = true;
@@ -131,8 +107,6 @@ static bool wait_for (work *of, pxi_child *child, const int streams[STREAMS], ui
         }
         if (events[0].revents && pxi_child_reap (child, death))
             break;
-        for (int i = 0, n = outputs && watch_has_output (of) ? 2 : 0; i < n; i++)
-            work_stream (of->request->serial, outputs[i], i, 0, &streamed[i]);
     }
     suspend_unwatch (of);
     pxi_child_close (child);
@@ -221,6 +195,7 @@ static bool run_program (work *of, char *const *words, const int streams[STREAMS
     } else {
         gate_watch (of, pid);
         bool in_time = wait_for (of, &child, streams, start_ns, &death);
+        of->watch.preview = (preview){0};
         result->exit_code = !in_time ? -1 : death.signal ? 0 : death.code;
         usage_record (result, &death);
         gate_unwatch (of, &death, result);
@@ -494,7 +469,7 @@ static px_err run_command (work *of)
 
 static bool is_unwanted (const work *of)
 {
-    return px_task_cancelled (of->task) || work_order (of->task).stop;
+    return px_task_cancelled (of->task) || work_orders (of).stop;
 }
 
 /* Wait until the host is within --load and --memfree, which no event announces. Other jobs can use the slot meanwhile.

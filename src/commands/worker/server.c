@@ -130,7 +130,6 @@ typedef struct exchange {
     uint64_t start_ns, yielded_ns;
     uint64_t timeout_ns; /* as in driven_task */
     uint32_t mark;       /* of blame_begin () */
-    uint64_t n_streamed; /* bytes of standard error, with --line-buffer */
 } exchange;
 
 /* ---- beginning and end of programs ------------------------------------------------------------ */
@@ -414,14 +413,14 @@ static bool wait_for_more (exchange *of, bool *has_died, end_kind *how)
     if (now_ns >= until_ns)
         return true;
     const bool is_killed = now_ns >= of->start_ns + QUICK_NS &&
-                           work_is_killed (of->task, of->request->number),
+                           work_is_killed (of->work, of->request->number),
                interrupts = of->work->driven.flags & DRIVEN_INTERRUPTS;
     if (is_killed && interrupts && !of->is_interrupted)
         of->is_interrupted = kill (-with->child.pid, SIGURG) == 0;
     /* A program that answers at once is worth keeping, so only a call that has run for a while is killed. */
     if (now_ns < of->start_ns + QUICK_NS)
         until_ns = pxi_min (until_ns, of->start_ns + QUICK_NS);
-    else if ((is_killed && !interrupts) || work_order (of->task).stop == COMMAND_END_ALL)
+    else if ((is_killed && !interrupts) || work_orders (of->work).stop == COMMAND_END_ALL)
         return true;
     else if (px_task_cancelled (of->task))
         until_ns = pxi_min (until_ns, spared_until_ns (of, now_ns));
@@ -429,12 +428,8 @@ static bool wait_for_more (exchange *of, bool *has_died, end_kind *how)
         until_ns = suspend_deadline_ns (of->work, pxi_min (until_ns, yield_to_calls (of, now_ns)));
     if (px_task_cancelled (of->task) && until_ns <= now_ns)
         return true;
-    of->work->watch.outputs[0] = of->place->errors;
     outflow_poll (of->work, polled, 3, until_ns);
     *has_died = polled[1].revents && pxi_child_has_died (&with->child);
-    if (watch_has_output (of->work))
-        work_stream (of->request->serial, of->place->errors, 1, (uint64_t)of->place->n_told,
-                     &of->n_streamed);
     return false;
 }
 
@@ -471,7 +466,10 @@ static end_kind converse (exchange *of, command_result *result)
     of->work->watch.started_ns = of->start_ns;
     suspend_watch (of->work, of->place->program->child.pid);
     gate_watch (of->work, of->place->program->child.pid);
+    of->work->watch.preview =
+        (preview){.fds = {0, of->place->errors}, .base = (uint64_t)of->place->n_told};
     const end_kind how = send_and_receive (of);
+    of->work->watch.preview = (preview){0};
     drain_read (&of->place->drain);
     gate_unwatch (of->work, NULL, result);
     suspend_unwatch (of->work);

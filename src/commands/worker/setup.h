@@ -28,6 +28,7 @@ struct setup {
     system_use system;          /* that the options and this host allow */
     char lack[LIMITS_WHY_SIZE]; /* what all commands need and have to borrow; "" = nothing */
     input_history inputs;
+    preview_sender previews; /* under the lock of watch.c */
     atomic_uint n_running;   /* commands of the job */
     atomic_uint running_max; /* that fit into --job-memory together; 0 = not known */
     atomic_bool has_run;     /* a command has ended without a fault of this host */

@@ -1,5 +1,5 @@
-/* A waiting attempt has two periodic duties: heartbeats, and sampling its output for --line-buffer. The attempt whose
- * timer expires performs them for all waiting attempts of its run, with one question to the submitter.
+/* A waiting attempt has two periodic duties: heartbeats, and sending its live output. The attempt whose
+ * timer expires performs them for all waiting attempts of its run, with one question each.
  *
  * A new attempt has its own timer, so short commands never wake each other. After its first tick, it relies on the
  * timer of the leader, or becomes the leader. A leader that has other work appoints a follower. */
@@ -7,10 +7,12 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
+
+#include <peerexec/ask.h>
 
 #include "commands/protocol/detached.h"
 #include "commands/worker/attempt.h"
+#include "commands/worker/setup.h"
 
 enum {
     BEATS_PER_VALIDATION = 2,
@@ -43,20 +45,29 @@ static uint64_t due_ns (const work *of)
 
 /* ---- the duties, with the lock held ----------------------------------------------------------- */
 
-static void sample_output (work *of)
+/* Releases the lock while it asks. */
+static void send_output (work *by, uint64_t now_ns)
 {
-    uint64_t size = 0;
-    struct stat status;
-    for (int i = 0; i < 2; i++) {
-        if (of->watch.outputs[i] && fstat (of->watch.outputs[i], &status) == 0)
-            size += (uint64_t)status.st_size;
-    }
-    if (size == of->watch.output_size)
+    text question = {0};
+    preview_sender *sender = &by->setup->previews;
+    if (!preview_may_send (sender, now_ns))
         return;
-    of->watch.output_size = size;
-    of->watch.printed_ns = of->watch.tick_ns;
-    of->watch.has_output = true;
-    px_task_wake (of->task);
+    PXI_LIST_EACH_OF (work, one, watch.in_waiting, &waiting) {
+        if (is_same_run (one, by) &&
+            preview_add (sender, &one->watch.preview, one->watch.running, &question))
+            one->watch.printed_ns = now_ns;
+    }
+    if (!question.size && !question.failed)
+        return;
+    sender->is_sending = true;
+    pthread_mutex_unlock (&lock);
+    const void *reply;
+    const bool has_arrived =
+        !question.failed &&
+        px_task_ask (by->task, question.bytes, question.size, &reply, &(size_t){0}) == PX_OK;
+    free (question.bytes);
+    pthread_mutex_lock (&lock);
+    preview_note_sent (sender, has_arrived, now_ns, pxi_clock_ns ());
 }
 
 /* Now and then the submitter validates the read set, so that a command sees changes, or stops early if it is bound to
@@ -108,9 +119,9 @@ static void tick (work *by, uint64_t now_ns)
         one->watch.tick_ns = now_ns;
         one->watch.has_ticked = true;
         beats |= one->watch.beats && now_ns >= one->watch.beat_ns + QUESTION_ALIVE_NS;
-        if (one->plan->streams)
-            sample_output (one);
     }
+    if (by->plan->streams)
+        send_output (by, now_ns);
     if (beats)
         beat (by, now_ns);
 }
@@ -180,8 +191,7 @@ bool watch_poll (work *of, struct pollfd *fds, nfds_t n, uint64_t until_ns)
         is_ready |= (fds[i].revents = all[VROOT_FDS + i].revents) != 0;
     pthread_mutex_lock (&lock);
     pxi_list_remove (&of->watch.in_waiting);
-    if (is_ready || all[0].revents || all[1].revents || of->watch.has_output ||
-        of->watch.is_cancelled)
+    if (is_ready || all[0].revents || all[1].revents || of->watch.is_cancelled)
         resign (of);
     pthread_mutex_unlock (&lock);
     for (int i = 0; i < n_pipes; i++) {
@@ -193,13 +203,6 @@ bool watch_poll (work *of, struct pollfd *fds, nfds_t n, uint64_t until_ns)
     vroot_serve (of->root, all);
     vroot_tend (of->root);
     return is_ready;
-}
-
-bool watch_has_output (work *of)
-{
-    bool has_output = of->watch.has_output;
-    of->watch.has_output = false;
-    return has_output;
 }
 
 void watch_resign (work *of)

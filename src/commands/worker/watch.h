@@ -6,12 +6,10 @@
 #include "commands/worker/work.h"
 
 /* Wait for at most four descriptors, and meanwhile serve the command's files, collect its output, and send
- * heartbeats. Return true if one is ready.
- * The call also returns at the deadline, after an order, a suspension or new output, once after the task's
+ * heartbeats and live output. Return true if one is ready.
+ * The call also returns at the deadline, after an order or a suspension, once after the task's
  * cancellation, and spuriously: check for these before each call. */
 bool watch_poll (work *of, struct pollfd *fds, nfds_t n, uint64_t until_ns);
-/* Return true if of->watch.outputs have grown since the last call. */
-bool watch_has_output (work *of);
 /* Hand the shared timer to another attempt. Call it after the last watch_poll () of a wait,
  * unless that returned true. */
 void watch_resign (work *of);

@@ -198,7 +198,7 @@ px_err work_unpack (work *of, const command_request *request, const char *end)
 
 uint64_t work_deadline_ns (const work *of, const command_request *request, uint64_t start_ns)
 {
-    uint64_t ordered_ns = work_order (of->task).timeout_ms * UINT64_C (1000000);
+    uint64_t ordered_ns = work_orders (of).timeout_ms * UINT64_C (1000000);
     uint64_t limit_ns = ordered_ns ? ordered_ns : request->timeout_ns;
     return limit_ns ? start_ns + of->suspension.total_ns + limit_ns : UINT64_MAX;
 }

@@ -2,6 +2,7 @@
 #ifndef PXI_COMMANDS_WORKER_WORK_H
 #define PXI_COMMANDS_WORKER_WORK_H
 
+#include <peerexec/bulletin.h>
 #include <peerexec/resources.h>
 
 #include "base/list.h"
@@ -14,6 +15,7 @@
 #include "commands/host/variables.h"
 #include "commands/worker/copy/copy.h"
 #include "commands/worker/drain.h"
+#include "commands/worker/preview.h"
 #include "commands/worker/root/root.h"
 
 enum { RUN_SLOTS_MAX = 4096 /* of one host */ };
@@ -77,11 +79,11 @@ typedef struct work {
         pxi_list in_running;
     } suspension;
     struct {
-        int outputs[2];               /* files to sample for --line-buffer; 0 = none */
+        preview preview;
         uint64_t running, started_ns; /* as for question_head. The rest is watch.c's own */
         pxi_list in_waiting;
-        uint64_t tick_ns, beat_ns, printed_ns, n_beats, validated_beat, output_size;
-        bool beats, has_ticked, follows, has_output, is_cancelled;
+        uint64_t tick_ns, beat_ns, printed_ns, n_beats, validated_beat;
+        bool beats, has_ticked, follows, is_cancelled;
     } watch;
     struct {
         unsigned chunk_shift; /* chunks have CHUNK_UNIT times 2 to this power */
@@ -140,10 +142,20 @@ static inline program_search work_search (const work *of)
     return (program_search){of->environment, of->place.folder};
 }
 
-/* lead.c: return the latest order of the root. */
-command_order work_order (px_task *task);
-/* lead.c: return true if the root has last asked to kill the command with this number. */
-bool work_is_killed (px_task *task, uint64_t number);
+/* Return the latest orders of the root. */
+static inline command_orders work_orders (const work *of)
+{
+    command_orders orders = {0};
+    px_task_bulletin (of->task, &orders, sizeof orders);
+    return orders;
+}
+
+/* Return true if the root has last asked to kill the command with this number. */
+static inline bool work_is_killed (const work *of, uint64_t number)
+{
+    return number && work_orders (of).killed == number;
+}
+
 /* lead.c: return true if this process runs the root of a detached job. */
 bool work_has_root (void);
 /* Return when the time of a command is up that has started at `start_ns`; UINT64_MAX = never. */
@@ -162,9 +174,6 @@ static inline uint64_t suspend_deadline_ns (const work *of, uint64_t until_ns)
 
 /* run.c: the task. */
 px_err run (px_task *task, const void *input, size_t input_size);
-/* run.c: print the bytes that an output has gained, for peer-run. The output begins at `base` in the file, and
- * `*at` bytes of it are printed. */
-void work_stream (uint64_t serial, int fd, int which, uint64_t base, uint64_t *at);
 /* run.c: return the RESULT_ flags that describe copy mode on this host. */
 uint32_t work_copy_flags (const work *of);
 /* run.c: give the command back after a fault of this host, and pause. The fault is that of of->root, or else the errno

@@ -15,6 +15,7 @@
 #include "commands/files/rules.h"
 #include "commands/files/serve.h"
 #include "commands/protocol/detached.h"
+#include "commands/protocol/live_output.h"
 #include "commands/protocol/outputs.h"
 
 #define FETCH_GAP_NS (20 * PXI_MS) /* between two requests of a program that loads its libraries */
@@ -216,6 +217,21 @@ static void answer_waiting (px_question *asked)
     px_question_answer (&asked, &(reply_head){REPLY_GO, 0}, sizeof (reply_head));
 }
 
+/* Only whole chunks are queued, so a malformed question cannot spoil later ones. */
+static void answer_output (coordinator *in, px_question *asked)
+{
+    const char *first = (const char *)asked->bytes + sizeof (question_head), *at = first;
+    for (live_chunk chunk;
+         live_output_next (&at, (const char *)asked->bytes + asked->size, &chunk);)
+        continue;
+    pthread_mutex_lock (&in->lock);
+    text_add (&in->output, first, (size_t)(at - first));
+    pthread_mutex_unlock (&in->lock);
+    px_question_answer (&asked, &(reply_head){REPLY_GO, 0}, sizeof (reply_head));
+    if (in->plan.wake)
+        in->plan.wake (in->plan.context);
+}
+
 /* All commands of a host wait for the same software. Environments have its directories below their own prefix. */
 static void note_fetch (const question_head *head, px_question *asked)
 {
@@ -241,6 +257,10 @@ static void answer (coordinator *in, px_question *asked)
         note_fetch (&head, asked);
     if (head.kind == QUESTION_WAITING && asked->size == sizeof head + sizeof (waiting_head)) {
         answer_waiting (asked);
+        return;
+    }
+    if (head.kind == QUESTION_OUTPUT && asked->size >= sizeof head) {
+        answer_output (in, asked);
         return;
     }
     if (head.kind == QUESTION_HEARTBEATS && asked->size >= sizeof head) {

@@ -76,6 +76,7 @@ struct coordinator {
     table publishers; /* by the number of a command that has published: the name of that peer */
     table modes;      /* the file_mode of each host, as a byte */
     text waiting;     /* an array of questions */
+    text output;      /* live_chunks */
     uint64_t now_ns, ticked_ns;
     uint64_t excess_ns; /* see coordinator_set_excess () */
     uint64_t turn, turn_ns;
