@@ -8,12 +8,18 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/descriptor.h"
 #include "base/file.h"
+#include "base/number.h"
 #include "base/print.h"
+#include "base/slice.h"
+#include "base/wait.h"
 #include "cli/output.h"
+#include "common/words.h"
 
-enum { PIECE_SIZE = 65536 };
+enum { PIECE_SIZE = 65536, ERRORS_SHOWN_MAX = 4096 };
+#define TERMINATE_NS (3000 * PXI_MS) /* from SIGTERM to SIGKILL */
 
 static bool is_program (const char *path)
 {
@@ -89,4 +95,102 @@ struct pollfd rerun_pass_input (rerun *of, rerun_feed *to)
         to->size += written;
     }
     return (struct pollfd){.fd = -1};
+}
+
+/* ---- a run ------------------------------------------------------------------------------------ */
+
+static bool is_stopped (int stop_fd)
+{
+    return poll (&(struct pollfd){.fd = stop_fd, .events = POLLIN}, 1, 0) == 1;
+}
+
+bool rerun_await (rerun *of, pxi_child *child, rerun_feed *feed, int stop_fd, uint64_t deadline_ns)
+{
+    while (!pxi_child_has_died (child)) {
+        struct pollfd events[] = {{.fd = child->fd, .events = POLLIN},
+                                  {.fd = stop_fd, .events = POLLIN},
+                                  rerun_pass_input (of, feed)};
+        if (pxi_clock_ns () >= deadline_ns || is_stopped (stop_fd))
+            return false;
+        pxi_poll_until (events, 3, deadline_ns);
+    }
+    return true;
+}
+
+void rerun_terminate (pxi_child *child, pid_t whom)
+{
+    kill (whom, SIGTERM);
+    kill (whom, SIGCONT); /* it may have read from the terminal */
+    pxi_child_await (child, pxi_clock_ns () + TERMINATE_NS);
+    kill (whom, SIGKILL);
+    pxi_child_end (child);
+}
+
+/* Shown output goes to standard error, so that it does not mix with the tool's results. `errors` collects standard
+ * error; -1 = all output is shown. Return 0 or an errno. */
+static int start (pxi_child *child, pxi_child_plan plan, int input, int errors)
+{
+    const int nowhere = pxi_child_fd (open ("/dev/null", O_WRONLY | O_CLOEXEC));
+    if (errors >= 0)
+        fcntl (errors, F_SETFL, O_APPEND); /* several processes may write at once */
+    const int outputs[] = {errors < 0 ? STDERR_FILENO : nowhere,
+                           errors < 0 ? STDERR_FILENO : errors};
+    plan.outputs = outputs;
+    plan.input = input >= 0 ? &input : NULL;
+    const int error = nowhere < 0 ? errno : pxi_child_start (child, &plan);
+    pxi_descriptor_close (input);
+    pxi_descriptor_close (nowhere);
+    return error;
+}
+
+static void tell_failure (const rerun_watch *how, const char *name, const char *what, int errors)
+{
+    pxi_slice printed = pxi_slice_map (errors);
+    const size_t size = pxi_min (printed.size, ERRORS_SHOWN_MAX);
+    progress (false, "%s", "");
+    output_tell_lines ("%s: the command '%s' %s%s%s\n%.*s", how->tool, name, what, how->where,
+                       size ? "; its last messages were:" : "", (int)size,
+                       size ? printed.at + printed.size - size : "");
+    pxi_slice_unmap (&printed);
+}
+
+/* `input` may be NULL. */
+static bool run (rerun *input, const char *name, pxi_child_plan plan, const rerun_watch *how)
+{
+    char what[128];
+    pxi_child child;
+    pxi_child_death death = {.code = -1};
+    rerun_feed feed = {.fd = -1};
+    const uint64_t deadline_ns =
+        how->timeout_s > 0 ? pxi_clock_ns () + (uint64_t)(how->timeout_s * 1e9) : UINT64_MAX;
+    const int errors = how->shows_output ? -1 : pxi_descriptor_memory ("errors");
+    const int error = start (&child, plan, input ? rerun_open_input (input, &feed) : -1, errors);
+    if (error) {
+        pxi_format (what, sizeof what, "could not be started (%s)", strerror (error));
+    } else if (rerun_await (input, &child, &feed, how->stop_fd, deadline_ns)) {
+        pxi_child_reap (&child, &death);
+        pxi_child_close (&child);
+        pxi_format (what, sizeof what, "failed with %s", death.text);
+    } else {
+        rerun_terminate (&child, -child.pid);
+        pxi_format (what, sizeof what, "exceeded the --timeout of %g s", how->timeout_s);
+    }
+    const bool was_stopped = is_stopped (how->stop_fd);
+    if (death.code != 0 && !was_stopped)
+        tell_failure (how, name, what, errors);
+    pxi_descriptor_close (errors);
+    pxi_descriptor_close (feed.fd);
+    return death.code == 0 && !was_stopped;
+}
+
+bool rerun_run (rerun *of, const char *const *words, const rerun_watch *how)
+{
+    return run (of, words[0], (pxi_child_plan){.program = of->path, .arguments = words}, how);
+}
+
+bool rerun_prepare (const char *command, const rerun_watch *how)
+{
+    const char *const words[] = {"sh", "-c", command, NULL};
+    return !command ||
+           run (NULL, command, (pxi_child_plan){.program = "/bin/sh", .arguments = words}, how);
 }

@@ -2,7 +2,6 @@
  * branch points there (api/tuning/channel.h). Every run gets the same standard input. */
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,12 +11,10 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/overhead.h"
-#include "base/wait.h"
 #include "cli/output.h"
 #include "tune.h"
 
 enum { ERRORS_SHOWN_MAX = 4096 };
-#define TERMINATE_NS (2 * SECOND) /* from SIGTERM to SIGKILL */
 
 bool program_open (program_t *program, char **words)
 {
@@ -71,52 +68,6 @@ static int start (const program_t *program, const px_point_number *numbers, size
     unsetenv (PXI_TUNE_VARIABLE);
     pxi_descriptor_close (input);
     return error;
-}
-
-/* Return false if the program is still running at the deadline, or after Ctrl-C. `watch` may be NULL, and so may
- * `input` if the run has no feed. */
-static bool wait_until (rerun *input, run_t *run, const watch_t *watch, uint64_t deadline_ns)
-{
-    while (!pxi_child_has_died (&run->child)) {
-        struct pollfd waited[] = {{.fd = run->child.fd, .events = POLLIN},
-                                  rerun_pass_input (input, &run->feed),
-                                  {.fd = watch ? watch->stopped_fd : -1, .events = POLLIN}};
-        if (px_now_ns () >= deadline_ns || (watch && atomic_load (&watch->stopped)))
-            return false;
-        pxi_poll_until (waited, 3, deadline_ns);
-    }
-    return true;
-}
-
-/* The program leads a process group, so a script's commands end with it. */
-static void terminate (rerun *input, run_t *run)
-{
-    kill (-run->child.pid, SIGTERM);
-    wait_until (input, run, NULL, px_deadline_ns (TERMINATE_NS));
-    kill (-run->child.pid, SIGKILL);
-    pxi_child_end (&run->child);
-}
-
-/* Standard output may be that of --json, so the command prints to standard error. */
-bool program_prepare (const char *command, const watch_t *watch)
-{
-    run_t run = {.feed.fd = -1};
-    const pxi_child_plan plan = {.program = "/bin/sh",
-                                 .arguments = (const char *[]){"sh", "-c", command, NULL},
-                                 .outputs = (int[]){STDERR_FILENO, STDERR_FILENO}};
-    const int error = pxi_child_start (&run.child, &plan);
-    if (error)
-        return output_complain ("--prepare: /bin/sh", strerror (error));
-    if (wait_until (NULL, &run, watch, PX_FOREVER)) {
-        pxi_child_reap (&run.child, &run.death);
-        pxi_child_close (&run.child);
-    } else {
-        terminate (NULL, &run);
-    }
-    if (run.death.code)
-        output_tell ("peer-tune: --prepare: '%s' failed with %s, so nothing is saved\n", command,
-                     run.death.text);
-    return !run.death.code;
 }
 
 /* ---- the result ------------------------------------------------------------------------------- */
@@ -210,7 +161,8 @@ void program_run (program_t *program, const watch_t *watch, const px_point_numbe
     const uint64_t deadline_ns =
         cut_s > 0 ? began_ns + (uint64_t)(cut_s * (double)SECOND) : PX_FOREVER;
     const int error = start (program, numbers, n_numbers, &run);
-    const bool has_ended = !error && wait_until (&program->rerun, &run, watch, deadline_ns);
+    const bool has_ended = !error && rerun_await (&program->rerun, &run.child, &run.feed,
+                                                  watch->stopped_fd, deadline_ns);
     trial->makespan_s = (double)(px_now_ns () - began_ns) / (double)SECOND;
     trial->stopped = atomic_load (&watch->stopped);
     if (error) {
@@ -223,7 +175,7 @@ void program_run (program_t *program, const watch_t *watch, const px_point_numbe
         pxi_child_close (&run.child);
         judge (program, &run, !n_numbers, trial);
     } else {
-        terminate (&program->rerun, &run);
+        rerun_terminate (&run.child, -run.child.pid);
         trial->cut = true;
     }
     if (tells_failure && trial->code == PX_EFAILED && !trial->stopped)

@@ -77,7 +77,9 @@ static void warn_of_less_work (const story_t *story, uint64_t first_ns)
 /* Run the command of --prepare. False: no run follows, since it has failed or was interrupted. */
 static bool prepare (story_t *story, const bed_t *bed)
 {
-    if (story->settings->prepare && !program_prepare (story->settings->prepare, bed->watch))
+    const rerun_watch how = {"peer-tune", " during --prepare, so nothing is saved",
+                             .shows_output = true, .stop_fd = bed->watch->stopped_fd};
+    if (!rerun_prepare (story->settings->prepare, &how) && !atomic_load (&bed->watch->stopped))
         story->abort_code = EXIT_FAILED;
     return !story->abort_code && !atomic_load (&bed->watch->stopped);
 }

@@ -110,8 +110,6 @@ void program_close (program_t *program);
 /* Run the program as bed_run () runs a task. PX_ENOTASK: it has submitted no job. */
 void program_run (program_t *program, const watch_t *watch, const px_point_number *numbers,
                   size_t n_numbers, double cut_s, bool tells_failure, trial_t *trial);
-/* Run the shell command of --prepare. False: it has failed, which was printed. */
-bool program_prepare (const char *command, const watch_t *watch);
 /* Compare the output of a run with that of the default, or learn from it if it had the default. Takes the mapping. */
 void compare_output (program_t *program, pxi_slice output, bool is_default, trial_t *trial);
 

@@ -213,7 +213,8 @@ def test_prepare_precedes_each_run_and_is_not_timed(cluster):
 def test_a_failure_of_prepare_ends_the_search(cluster, command):
     cluster.add_worker('--slots', 4)
     tuned = cluster.run('peer-tune', '--prepare', command, '--', 'peer-run', '--not-here', '--', 'true', ':::', 1, 2)
-    assert tuned.code == 1 and f"--prepare: '{command}' failed with exit code" in tuned.errors, tuned.errors
+    assert tuned.code == 1 and re.search(f"'{command}' failed with exit code . during --prepare", tuned.errors), \
+        tuned.errors
     assert command.split()[0] + ': ' in tuned.errors and not list((cluster.near.root / PROFILES).glob('*'))
 
 
