@@ -7,7 +7,8 @@ public_headers = files(
   'peerexec/executor.h', 'peerexec/file.h', 'peerexec/job.h', 'peerexec/key.h', 'peerexec/module.h', 'peerexec/publish.h',
   'peerexec/fortran.h', 'peerexec/loop.h', 'peerexec/main.h', 'peerexec/report.h',
   'peerexec/buffer.h', 'peerexec/kernel.h', 'peerexec/resources.h', 'peerexec/service.h', 'peerexec/spawn.h', 'peerexec/spawn_inline.h', 'peerexec/fork.h',
-  'peerexec/bulletin.h', 'peerexec/stats.h', 'peerexec/talk.h', 'peerexec/typed.h', 'peerexec/typed_parts.h',
+  'peerexec/bulletin.h', 'peerexec/reason.h',
+  'peerexec/stats.h', 'peerexec/talk.h', 'peerexec/typed.h', 'peerexec/typed_parts.h',
   'peerexec/typed_values.h', 'peerexec/verify.h', 'peerexec/version.h')
 install_headers(public_headers, 'peerexec/async.hpp', 'peerexec/error.hpp', 'peerexec/exception.hpp',
   'peerexec/future.hpp', 'peerexec/hints.hpp', 'peerexec/stop.hpp', 'peerexec/loop.hpp', 'peerexec/parallel.hpp',

@@ -133,7 +133,7 @@ void pxi_jobs_look_around (pxi_agent *agent, pxi_job_id id)
         pxi_summaries_count_lost (agent, job);
     if (!job || !job->root)
         return;
-    px_bystander *bystanders = pxi_bystanders_look (agent, job->root, &n, &n_there);
+    pxi_unused *bystanders = pxi_bystanders_look (agent, job->root, &n, &n_there);
     pxi_root_set_bystanders (job->root, bystanders, n, n_there);
 }
 

@@ -574,9 +574,9 @@ static bool take_status (pxi_agent *agent, pxi_link link, pxi_bytes *const *fram
     if (status.kind == PXI_REASON && n_frames == 3 &&
         !pxi_bans_receive (agent, status.sequence, frames + 1))
         refuse_malformed (agent, "it contains an invalid report of a disabled OpenCL kernel");
-    if (status.kind == PXI_REASON && n_frames == 2)
-        pxi_reasons_note (agent, status.from, status.sequence, pxi_bytes_data (frames[1]),
-                          pxi_bytes_size (frames[1]));
+    if (status.kind == PXI_REASON && n_frames == 2 &&
+        !pxi_reasons_receive (agent, status.from, status.sequence, frames[1]))
+        refuse_malformed (agent, "it contains an invalid reason");
     return true;
 }
 
@@ -757,15 +757,16 @@ static void send_reason (pxi_agent *agent, const pxi_action *action)
     uint64_t key = is_paused ? PXI_REASON_PAUSED
                    : need    ? pxi_need_key (need)
                              : message->cannot.module;
-    const char *text = is_paused ? agent->host->why
-                       : need    ? lacks
-                                 : pxi_reasons_find (agent, agent->id, key);
-    if (!text)
-        return;
+    const px_reason *kept = is_paused || need ? NULL : pxi_reasons_find (agent, agent->id, key);
     if (need)
         pxi_need_explain (need, agent->facts ? agent->facts : "", lacks, sizeof lacks);
+    else if (!is_paused && !kept)
+        return;
+    const px_reason reason = kept   ? *kept
+                             : need ? pxi_reason_of (PX_REASON_OTHER, lacks)
+                                    : pxi_reason_of (PXI_WHY_PAUSED, agent->host->why);
     pxi_bytes *frames[2] = {pxi_codec_encode_status (PXI_REASON, agent->id, key),
-                            pxi_bytes_copy (text, strlen (text))};
+                            pxi_reasons_encode (&reason)};
     if (frames[0] && frames[1]) {
         send_frames (agent, action, frames, 2);
         return;

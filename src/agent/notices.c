@@ -59,20 +59,24 @@ pxi_bytes *pxi_notices_failure (pxi_agent *agent, const pxi_module *module, uint
     return failure_at (agent->name, module, task, attempt, code, message);
 }
 
-/* Copy the first thing that a peer has said of a subtask. A task that differs there is no fault of the peer, so that is
- * only logged. */
-static void copy_word (pxi_agent *agent, const pxi_bytes *said, char word[PXI_TEXT_MAX])
+/* Copy the first thing that a peer has said of a subtask, and return it as a reason. A task that differs there is no
+ * fault of the peer, so that is only logged. */
+static px_reason copy_word (pxi_agent *agent, const pxi_bytes *said, char word[PXI_TEXT_MAX])
 {
     pxi_chain chain;
     word[0] = 0;
     if (pxi_bytes_size (said) == 0 || pxi_chain_decode (said, &chain) != PX_OK)
-        return;
+        return (px_reason){0};
     if (chain.n_failures && chain.failures[0].code == PX_EDIFFERS)
         pxi_log (&agent->log, PX_LOG_WARNING, "purity", "%s: %s", chain.failures[0].task,
                  chain.failures[0].message);
     else if (chain.n_failures)
         pxi_format (word, PXI_TEXT_MAX, "%s", chain.failures[0].message);
+    const px_reason reason = chain.reason.code
+                                 ? pxi_reason_of (chain.reason.code, chain.reason.detail)
+                                 : pxi_reason_of (PX_REASON_OTHER, word);
     pxi_chain_fini (&chain);
+    return reason;
 }
 
 pxi_bytes *pxi_notices_lost (pxi_agent *agent, const pxi_module *module, const pxi_action *action,
@@ -124,9 +128,9 @@ void pxi_notices_returned (pxi_agent *agent, const pxi_module *module, uint64_t 
                            const pxi_bytes *said)
 {
     char word[PXI_TEXT_MAX];
-    copy_word (agent, said, word);
+    const px_reason reason = copy_word (agent, said, word);
     if (word[0])
-        pxi_reasons_note (agent, peer, module->key, word, strlen (word));
+        pxi_reasons_note (agent, peer, module->key, reason);
 }
 
 /* ---- runs ------------------------------------------------------------------------------------ */
@@ -818,7 +822,8 @@ static void on_died (pxi_agent *agent, pxi_agent_executor *executor, const pxi_n
     if (!executor->process->client->killed && !hands_back)
         log_death (agent, executor->process->client, died);
     if (is_too_old (executor)) {
-        pxi_reasons_note (agent, agent->id, executor->module->key, died->text, strlen (died->text));
+        pxi_reasons_note (agent, agent->id, executor->module->key,
+                          pxi_reason_of (PX_REASON_OTHER, died->text));
         pxi_agent_step (agent, &(pxi_event){.kind = PXI_EV_MODULE,
                                             .module = executor->module->key,
                                             .flag = true,

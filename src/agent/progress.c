@@ -88,7 +88,7 @@ static void print_unfit (pxi_agent *agent, const pxi_root *root, uint64_t neares
         return;
     }
     char here[PX_BYSTANDER_WHY_SIZE];
-    const char *there =
+    const px_reason *there =
         nearest ? pxi_reasons_find (agent, nearest, pxi_need_key (root->need)) : NULL;
     const char *need = skip_absence (agent, root->need);
     pxi_need_explain (need, agent->facts ? agent->facts : "", here, sizeof here);
@@ -96,7 +96,7 @@ static void print_unfit (pxi_agent *agent, const pxi_root *root, uint64_t neares
         (size_t)snprintf (text, size, "--need '%s' matches no host: this host has %s", need, here);
     if (there && length < size)
         snprintf (text + length, size - length, ", and the closest match, %s, has %s",
-                  pxi_mail_name (agent, nearest), there);
+                  pxi_mail_name (agent, nearest), there->detail);
 }
 
 /* ---- hosts that are yet to come ---------------------------------------------------------------- */
@@ -138,9 +138,9 @@ static bool awaits_hosts (pxi_agent *agent, const pxi_agent_job *job)
 {
     uint32_t n = 0, n_there;
     bool awaits = agent->has_elastic_hosts && job->root;
-    px_bystander *all = awaits ? pxi_bystanders_look (agent, job->root, &n, &n_there) : NULL;
+    pxi_unused *all = awaits ? pxi_bystanders_look (agent, job->root, &n, &n_there) : NULL;
     for (uint32_t i = 0; all && i < n; i++) {
-        const px_bystander_cause cause = all[i].cause;
+        const px_bystander_cause cause = all[i].peer.cause;
         awaits &= cause == PX_BYSTANDER_BUSY || cause == PX_BYSTANDER_LATE ||
                   cause == PX_BYSTANDER_SILENT || cause == PX_BYSTANDER_UNMET ||
                   cause == PX_BYSTANDER_OLDER;

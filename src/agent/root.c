@@ -365,12 +365,11 @@ size_t pxi_root_shares (pxi_root *root, px_job_share *shares, size_t n_max)
                               sizeof *shares, most_work_first);
 }
 
-void pxi_root_set_bystanders (pxi_root *root, px_bystander *bystanders, uint32_t n,
-                              uint32_t n_there)
+void pxi_root_set_bystanders (pxi_root *root, pxi_unused *bystanders, uint32_t n, uint32_t n_there)
 {
     pthread_mutex_lock (&root->lock);
     if (!root->done) {
-        px_bystander *before = root->bystanders;
+        pxi_unused *before = root->bystanders;
         root->bystanders = bystanders;
         root->n_bystanders = n;
         root->progress.peers_there = n_there;
@@ -390,17 +389,24 @@ static bool has_share (const pxi_root *root, uint64_t peer)
 }
 
 /* The core knows whom it gave work itself. Others may have passed it on to more peers, as the account says. */
-size_t pxi_root_bystanders (pxi_root *root, px_bystander *bystanders, size_t n_max)
+static bool has_stayed_unused (const pxi_root *root, const px_bystander *peer)
+{
+    const bool has_ceased = root->refusals_last && peer->cause == PX_BYSTANDER_UNABLE;
+    return has_ceased || !has_share (root, peer->peer_id);
+}
+
+size_t pxi_root_bystanders (pxi_root *root, px_bystander *bystanders, px_reason *reasons,
+                            size_t n_max)
 {
     size_t n = 0;
     pthread_mutex_lock (&root->lock);
     for (uint32_t i = 0; root->done && i < root->n_bystanders; i++) {
-        const bool has_ceased =
-            root->refusals_last && root->bystanders[i].cause == PX_BYSTANDER_UNABLE;
-        if (!has_ceased && has_share (root, root->bystanders[i].peer_id))
+        if (!has_stayed_unused (root, &root->bystanders[i].peer))
             continue;
-        if (n < n_max)
-            bystanders[n] = root->bystanders[i];
+        if (n < n_max && bystanders)
+            bystanders[n] = root->bystanders[i].peer;
+        if (n < n_max && reasons)
+            reasons[n] = root->bystanders[i].reason;
         n++;
     }
     pthread_mutex_unlock (&root->lock);
@@ -421,12 +427,18 @@ size_t pxi_root_print_bystanders (pxi_root *root, char *text, size_t size)
 {
     if (root->is_attached && pxi_root_is_done (root))
         return print_unused (root, text, size);
-    size_t n = pxi_root_bystanders (root, NULL, 0);
-    px_bystander *bystanders = n ? malloc (n * sizeof *bystanders) : NULL;
-    n = bystanders ? pxi_root_bystanders (root, bystanders, n) : 0;
     /* Nothing changes once the job has ended. */
-    size_t length = pxi_bystanders_print (bystanders, n, root->progress.peers_there, text, size);
-    free (bystanders);
+    pxi_unused *all = pxi_root_bystanders (root, NULL, NULL, 0)
+                          ? malloc (root->n_bystanders * sizeof *all)
+                          : NULL;
+    size_t n = 0;
+    for (uint32_t i = 0; all && i < root->n_bystanders; i++) {
+        if (has_stayed_unused (root, &root->bystanders[i].peer))
+            all[n++] = root->bystanders[i];
+    }
+    const size_t length =
+        pxi_unused_print (all, n, n ? root->progress.peers_there : 0, "--need", text, size);
+    free (all);
     return length;
 }
 

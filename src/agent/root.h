@@ -22,6 +22,7 @@
 #include "module/load.h"
 #include "wire/batch.h"
 #include "wire/chain.h"
+#include "wire/reason.h"
 
 enum { PXI_TRACE_MAX = 65536 /* records kept of one traced job (6 MiB); the rest is counted */ };
 
@@ -110,7 +111,7 @@ typedef struct pxi_root {
     _Atomic uint64_t n_discarded;        /* of px_job_report () */
     char why[PX_WHY_SIZE];               /* for px_job_why (), */
     uint64_t why_ns;                     /* and when the loop has written it */
-    px_bystander *bystanders;
+    pxi_unused *bystanders;
     uint32_t n_bystanders;
     pxi_compared compared;
     pxi_outputs outputs; /* for the output function */
@@ -168,9 +169,10 @@ void pxi_root_printed (pxi_root *root, px_output_fn *output, void *context);
 void pxi_root_let_go (pxi_root *root);
 size_t pxi_root_shares (pxi_root *root, px_job_share *shares, size_t n_max);
 /* Keep who does not help, until the job has ended. Takes the array, which free () frees. */
-void pxi_root_set_bystanders (pxi_root *root, px_bystander *bystanders, uint32_t n,
-                              uint32_t n_there);
-size_t pxi_root_bystanders (pxi_root *root, px_bystander *bystanders, size_t n_max);
+void pxi_root_set_bystanders (pxi_root *root, pxi_unused *bystanders, uint32_t n, uint32_t n_there);
+/* Copy the peers that a finished job did not use, and their reasons. Either array may be NULL. */
+size_t pxi_root_bystanders (pxi_root *root, px_bystander *bystanders, px_reason *reasons,
+                            size_t n_max);
 size_t pxi_root_print_bystanders (pxi_root *root, char *text, size_t size);
 size_t pxi_root_requests (pxi_root *root, px_job_request *requests, size_t n_max);
 size_t pxi_root_points (pxi_root *root, px_job_point *points, size_t n_max);

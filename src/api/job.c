@@ -466,7 +466,12 @@ size_t px_job_shares (px_job *job, px_job_share *shares, size_t n_max)
 
 size_t px_job_bystanders (px_job *job, px_bystander *bystanders, size_t n_max)
 {
-    return pxi_job_is_here (job) ? pxi_root_bystanders (job->root, bystanders, n_max) : 0;
+    return pxi_job_is_here (job) ? pxi_root_bystanders (job->root, bystanders, NULL, n_max) : 0;
+}
+
+size_t px_job_reasons (px_job *job, px_reason *reasons, size_t n_max)
+{
+    return pxi_job_is_here (job) ? pxi_root_bystanders (job->root, NULL, reasons, n_max) : 0;
 }
 
 size_t px_job_bystanders_print (px_job *job, char *text, size_t size)

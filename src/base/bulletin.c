@@ -1,3 +1,4 @@
+/* A board of two sides with two buffers each. */
 #include "base/bulletin.h"
 
 #include <string.h>

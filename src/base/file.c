@@ -18,6 +18,7 @@
 #include "base/bytes.h"
 #include "base/compat.h"
 #include "base/descriptor.h"
+#include "base/disk.h"
 
 enum { COPY_MAX = 1 << 30, CHUNK_SIZE = 16384 }; /* bytes at once: by the kernel, by reading */
 
@@ -197,7 +198,7 @@ bool pxi_file_begin (pxi_new_file *file, const char *path, pxi_file_rule rule)
     if (!file->path)
         return false;
     int fd = open_beside (file);
-    if (fd < 0 && errno != ENOSPC && errno != EDQUOT && !(rule & PXI_FILE_ANEW))
+    if (fd < 0 && !pxi_disk_error_is_full (errno) && !(rule & PXI_FILE_ANEW))
         fd = open (path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
     file->file = fd >= 0 ? fdopen (fd, "w") : NULL;
     if (file->file)

@@ -157,6 +157,7 @@ static void run_free (pxi_pool_run *run)
 {
     pxi_bytes_release (run->shared);
     pxi_bytes_release (run->thrown);
+    free (run->reason);
     if (run->result_fd)
         close (run->result_fd);
     pxi_keeper_free (run->keeper);
@@ -243,6 +244,8 @@ static pxi_bytes *encode_chain (pxi_pool *pool, pxi_pool_run *run, pxi_failures 
                        .has_written = run->has_written,
                        .has_device_fault = run->has_device_fault,
                        .bound = bound};
+    if (run->reason)
+        chain.reason = *run->reason;
     pxi_bytes *bytes = pxi_chain_encode (&chain);
     free (shares);
     return bytes;

@@ -53,6 +53,7 @@
 #include "exec/port.h"
 #include "exec/stacks.h"
 #include "wire/chain.h"
+#include "wire/reason.h"
 
 enum {
     PXI_TUNABLES_MAX = 16,       /* names reported to the agent; further ones are not tuned */
@@ -136,6 +137,7 @@ typedef struct pxi_pool_run {
     int result_fd;             /* file that is its result; 0 = none */
     pxi_bytes *shared;         /* shared input of its branch, at its master; NULL = none */
     pxi_bytes *thrown;         /* of px_call_threw (); NULL = none */
+    px_reason *reason;         /* of px_task_refuse (); NULL = none */
     pxi_trail trail;           /* for subtasks that leave */
     pxi_orphan_table *orphans; /* that its subtasks may adopt; NULL = none */
     bool has_device_fault; /* a note says that a kernel has failed, or has computed wrong results */

@@ -594,6 +594,15 @@ px_err px_task_cannot (px_task *task, const char *format, ...)
     return err;
 }
 
+px_err px_task_refuse (px_task *task, const px_reason *reason)
+{
+    char sentence[PX_WHY_SIZE];
+    pxi_pool_run *run = task->fiber->run;
+    if (!task->item->owner && (run->reason || (run->reason = malloc (sizeof *run->reason))))
+        *run->reason = *reason;
+    return px_task_cannot (task, "%s", pxi_reason_word (reason, sentence, sizeof sentence));
+}
+
 int px_task_cancelled (const px_task *task)
 {
     return pxi_task_is_cancelled (task) || is_over_limit (task);

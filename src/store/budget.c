@@ -15,6 +15,7 @@
 #include <time.h>
 
 #include "base/descriptor.h"
+#include "base/disk.h"
 #include "base/error.h"
 #include "base/file.h"
 #include "base/number.h"
@@ -230,7 +231,7 @@ bool pxi_cache_make_room (const pxi_cache *cache, uint64_t bytes)
     const int error = errno;
     char root[PATH_MAX];
     pxi_cache_report report;
-    if ((error != ENOSPC && error != EDQUOT) || !find_root (cache, root))
+    if (!pxi_disk_error_is_full (error) || !find_root (cache, root))
         return false;
     request wanted = {cache->folder, bytes};
     evict (root, &(pxi_eviction){PXI_CACHE_ALL_KINDS, PXI_EVICT_OLD, excess_on_full_disk, &wanted},

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/descriptor.h"
+#include "base/disk.h"
 #include "base/error.h"
 #include "base/file.h"
 #include "base/flush.h"
@@ -218,7 +219,7 @@ static bool is_too_large (const pxi_coming *coming, uint64_t file_bytes)
 {
     return file_bytes &&
            fallocate (coming->begun.fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)file_bytes) != 0 &&
-           (errno == ENOSPC || errno == EDQUOT || errno == EFBIG);
+           (pxi_disk_error_is_full (errno) || errno == EFBIG);
 }
 
 px_err pxi_coming_reserve (pxi_coming *coming, uint64_t file_bytes, char *why)

@@ -122,6 +122,8 @@ pxi_bytes *pxi_chain_encode (const pxi_chain *chain)
     SET (&out, scheduling_ns, chain->scheduling_ns);
     SET (&out, duplicate_ns, chain->duplicate_ns);
     SET (&out, next_s, chain->next_s);
+    SET (&out, reason_code, chain->reason.code);
+    SET_TEXT (&out, reason_detail, chain->reason.detail);
     SET (&out, n_repeats, chain->n_repeats);
     SET_CLEAN (&out, description, &arena, chain->description, DESCRIPTION_MAX);
     out.has_thrown = chain->thrown_size && chain->thrown_size <= PX_THROWN_SIZE_MAX;
@@ -255,6 +257,9 @@ static px_err take (const Pxi__Wire__Chain *in, pxi_chain *chain)
     chain->scheduling_ns = in->scheduling_ns;
     chain->duplicate_ns = in->duplicate_ns;
     chain->next_s = in->next_s;
+    chain->reason.code = in->reason_code;
+    pxi_text_clean (chain->reason.detail, sizeof chain->reason.detail - 1, in->reason_detail.data,
+                    in->reason_detail.len);
     chain->n_repeats = in->n_repeats;
     if (size == 0)
         return PX_OK;

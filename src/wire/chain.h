@@ -15,6 +15,7 @@
 #include "base/bytes.h"
 
 #include "wire/batch.h"
+#include "wire/reason.h"
 
 enum {
     PXI_FAILURES_MAX = 64, /* kept of one outcome: what a person reads; the rest is counted */
@@ -44,6 +45,7 @@ typedef struct pxi_chain {
     uint32_t n_repeats; /* the most times that a subtree below it has run again (exec/call.c) */
     bool bound;         /* the result may depend on the job: others must not reuse it */
     bool has_written, has_device_fault; /* as in pxi_pool_run */
+    px_reason reason;                   /* of px_task_refuse () */
     void *memory;                       /* everything above lies in it */
 } pxi_chain;
 

@@ -7,7 +7,7 @@ wire_pb = custom_target('peerexec.pb-c',
 wire_pb_lib = static_library('pxwirepb', wire_pb,
   dependencies: [protobuf_c_dep], c_args: layer_args + ['-w'], pic: true)
 
-wire_text_src = files('text.c') # also of peer-run
+wire_text_src = files('reason.c', 'text.c') # also of peer-run
 wire_id_src = files('id.c') # the same
 wire_src = files('batch.c', 'bodies.c', 'chain.c', 'codec.c', 'description.c', 'difference.c', 'fields.c', 'lists.c',
   'release.c', 'version.c') + wire_text_src + wire_id_src

@@ -8,9 +8,6 @@
 
 #include <peerexec/job.h>
 
-/* Why a peer declines the commands of its own host. That is no trouble, so monitors leave it out. */
-#define PXI_TEXT_SAME_HOST "it is on the host of peer-run"
-
 /* UTF-8 without control characters; newline and tab neither. */
 bool pxi_text_valid (const void *data, size_t size);
 

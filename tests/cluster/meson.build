@@ -107,6 +107,8 @@ foreach name, file : {'process-pool': 'test_process_pool.py', 'python-state': 't
 endforeach
 test('cluster-advice-of-hosts', pytest, args: files('commands/test_advice_of_hosts.py'), protocol: 'tap', suite: 'cluster',
   timeout: 120, depends: cluster_fixture_needs)
+test('cluster-wording', pytest, args: files('commands/test_wording.py'), protocol: 'tap', suite: 'cluster',
+  timeout: 240, depends: cluster_fixture_needs)
 test('cluster-bulk-costs', pytest, args: files('commands/test_bulk_costs.py'), protocol: 'tap', suite: 'cluster',
   timeout: 300, depends: cluster_fixture_needs)
 test('cluster-power-cuts', pytest, args: files('commands/test_power_cuts.py'), protocol: 'tap', suite: 'cluster',

@@ -98,10 +98,14 @@ class Host(namespaces.Host):
             new, n_found = re.subn(known, raised, path.read_bytes())
             assert n_found <= 1, f'{path} has {n_found} objects that look like pxi_own_release'
             if n_found:
-                (copy := self.root / 'run' / path.name).write_bytes(new)
-                copy.chmod(0o755)
-                harness.run('nsenter', '-t', self.init, '-m', '-p', 'mount', '-n', '--bind', f'/run/{path.name}',
-                            f'/{path.relative_to(self.root)}', check=True)
+                self.replace_program(path, new)
+
+    def replace_program(self, path, content):
+        """Give an installed file another content, on this host only."""
+        (copy := self.root / 'run' / path.name).write_bytes(content)
+        copy.chmod(0o755)
+        harness.run('nsenter', '-t', self.init, '-m', '-p', 'mount', '-n', '--bind', f'/run/{path.name}',
+                    f'/{path.relative_to(self.root)}', check=True)
 
 
 class Worker(Host):

@@ -171,6 +171,7 @@ Test (programs, that_cannot_serve_say_why, .timeout = 60)
         rig_wait_for_death ();
         cr_expect_str_eq (rig.process->refused, rows[i].why);
         cr_expect_eq (rig.process->refused_err, PX_ENOMODULE);
+        cr_expect_str_eq (rig.process->lacked.detail, i == 3 ? "libabsent.so.27" : "");
         pxi_module_free (&module);
         rig_forget ();
     }
@@ -181,10 +182,6 @@ Test (programs, lack_what_the_dynamic_linker_names)
     static const struct {
         const char *words, *lack; /* "" = not the linker's words */
     } rows[] = {
-        {"./a: error while loading shared libraries: libgsl.so.27: cannot open shared object file: "
-         "No such file "
-         "or directory\n",
-         "lacks libgsl.so.27"},
         {"./a: error while loading shared libraries: libgsl.so.27: file too short\n",
          "cannot load libgsl.so.27: file too short"},
         {"./a: /lib/libc.so.6: version `GLIBC_2.9' not found (required by ./a)\n"

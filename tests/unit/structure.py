@@ -416,7 +416,7 @@ def the_version_is_the_same_everywhere(project):
 
 
 # Update the digest when the messages change. If a release has the recorded version, raise PXI_WIRE_VERSION first.
-WIRE_VERSION, WIRE_DIGEST = 2, '8a9dec14123fc1a0'
+WIRE_VERSION, WIRE_DIGEST = 2, 'c95b44416b580b2e'
 
 
 def changed_messages_have_a_new_version(project):

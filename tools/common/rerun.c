@@ -19,7 +19,7 @@
 #include "common/words.h"
 
 enum { PIECE_SIZE = 65536, ERRORS_SHOWN_MAX = 4096 };
-#define TERMINATE_NS (3000 * PXI_MS) /* from SIGTERM to SIGKILL */
+#define TERMINATE_NS UINT64_C (3000000000) /* from SIGTERM to SIGKILL */
 
 static bool is_program (const char *path)
 {

@@ -14,6 +14,8 @@
 #include "agent/process/pipe.h"
 #include "base/clock.h"
 #include "libexec/linker.h"
+#include "module/loader_error.h"
+#include "wire/reason.h"
 
 enum { TIME_S = 10, TEXT_SIZE = 16 << 10, WHY_SIZE = 240, LAST_SIZE = 120, MS_NS = 1000000 };
 enum { LINKER_CODE = 127 }; /* with which the dynamic linker ends a program */
@@ -59,31 +61,40 @@ static void find_last_line (const char *text, char line[LAST_SIZE])
     snprintf (line, LAST_SIZE, "%s%.*s", size ? ": " : "", (int)(text + size - from), from);
 }
 
-static void describe (const beginning *program, int status, const char *printed, char *why)
+/* Write the detail of a px_reason, and return its code. */
+static uint32_t describe (const beginning *program, int status, const char *printed, char *why)
 {
     char last[LAST_SIZE], lack[HANDOVER_WHY_SIZE];
+    const char *library;
+    const bool has_linker_failed = !program->to->why[0] && !program->is_late &&
+                                   WIFEXITED (status) && WEXITSTATUS (status) == LINKER_CODE;
+    const int size = has_linker_failed ? pxi_loader_find_missing (printed, &library) : 0;
     find_last_line (printed, last);
-    if (program->to->why[0])
+    if (size)
+        snprintf (why, WHY_SIZE, "%.*s", size, library);
+    else if (program->to->why[0])
         snprintf (why, WHY_SIZE, "the program %.*s", HANDOVER_WHY_SIZE - 1, program->to->why);
     else if (program->is_late)
         snprintf (why, WHY_SIZE, "the program has not called px_main () in %d s%s", TIME_S, last);
     else if (WIFSIGNALED (status))
         snprintf (why, WHY_SIZE, "the program was killed by signal %d before px_main ()%s",
                   WTERMSIG (status), last);
-    else if (WEXITSTATUS (status) == LINKER_CODE && linker_explain (printed, lack, sizeof lack))
+    else if (has_linker_failed && linker_explain (printed, lack, sizeof lack))
         snprintf (why, WHY_SIZE, "the program %s", lack);
     else
         snprintf (why, WHY_SIZE, "the program exited with code %d before px_main ()%s",
                   WEXITSTATUS (status), last);
+    return size ? PX_REASON_LACKS_LIBRARY : PX_REASON_OTHER;
 }
 
 /* Send a frame as agent/pipe.c does: part 0 is absent, part 1 has what was printed. */
-static void refuse (char *why, char *printed)
+static void refuse (uint32_t code, char *why, char *printed)
 {
     uint64_t sizes[2] = {UINT64_MAX, strlen (printed)};
     pxi_frame_header header = {.version = PXI_PIPE_VERSION,
                                .header_size = sizeof header,
                                .kind = PXI_FRAME_REFUSED,
+                               .code = code,
                                .meta_size = (uint32_t)strlen (why),
                                .n_parts = 2};
     const struct iovec all[] = {{&header, sizeof header},
@@ -101,6 +112,5 @@ void begin_explain (const beginning *program, int status)
     if (program->to->has_begun)
         return;
     begin_read (program->printed[0], printed, TEXT_SIZE);
-    describe (program, status, printed, why);
-    refuse (why, printed);
+    refuse (describe (program, status, printed, why), why, printed);
 }

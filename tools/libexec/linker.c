@@ -39,11 +39,8 @@ bool linker_explain (const char *words, char *text, size_t size)
 {
     char name[NAME_SIZE], fault[NAME_SIZE];
     if (cut (words, "error while loading shared libraries: ", ":\n", name)) {
-        bool absent = strstr (words, "No such file") != NULL;
-        if (absent || !cut (words, name, "\n", fault))
-            snprintf (text, size, "lacks %s", name);
-        else
-            snprintf (text, size, "cannot load %s%s", name, fault);
+        snprintf (text, size, "cannot load %s%s", name,
+                  cut (words, name, "\n", fault) ? fault : "");
     } else if (find_version (words, name)) {
         if (strncmp (name, "GLIBC_", 6) == 0)
             snprintf (text, size, "needs %s, but the host has glibc %s", name,

@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Write what this host lacks, to follow "the program ": "lacks libgsl.so.27", "needs GLIBC_2.38, this host has 2.36".
+/* Write why the program cannot start, to follow "the program ", such as "needs GLIBC_2.38, but the host has 2.36".
  * False: the words are not the linker's. */
 bool linker_explain (const char *words, char *text, size_t size);
 

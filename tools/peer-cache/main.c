@@ -10,6 +10,7 @@
 #include <peerexec/peer.h>
 
 #include "base/print.h"
+#include "base/disk.h"
 #include "cli/options.h"
 #include "cli/output.h"
 #include "store/budget.h"
@@ -203,7 +204,7 @@ static bool complain_of_storing (const char *root, int error)
 {
     output_tell ("peer-cache: --set-limit: cannot store the limit in %s: %s%s\n", root,
                  strerror (error),
-                 error == ENOSPC || error == EDQUOT
+                 pxi_disk_error_is_full (error)
                      ? "; free some space first, for example with 'peer-cache --clear'"
                      : "");
     return false;

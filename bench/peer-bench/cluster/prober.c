@@ -10,10 +10,10 @@
 #include "base/print.h"
 #include "base/wait.h"
 #include "cli/scratch.h"
-#include "commands/policy/causes.h"
 #include "commands/protocol/survey.h"
 #include "core/limits.h"
 #include "core/need.h"
+#include "wire/reason.h"
 
 #define CANCEL_NS (50 * PXI_MS) /* for a cancelled root to end; it runs in this process */
 #define STALL_NS (400 * PXI_MS)
@@ -53,7 +53,7 @@ static const char *explain (const px_bystander *host_itself)
         return "it accepts programs from other hosts or users only in a cluster with a key; see "
                "'peerd --new-cluster'";
     default:
-        return causes_explain (host_itself);
+        return pxi_unused_explain (host_itself);
     }
 }
 
@@ -229,12 +229,8 @@ static void take_file_mode (prober *of, host *from, px_job **job)
     }
     memcpy (&answer, outcome.bytes, sizeof answer);
     px_job_free (job);
-    const char *lack =
-        strncmp (answer.why, COMMAND_LACKS, strlen (COMMAND_LACKS)) ? "" : "it lacks ";
-    const size_t skipped = *lack ? strlen (COMMAND_LACKS) : 0;
     from->file_mode = answer.mode < SURVEY_MODES ? names[answer.mode] : NULL;
-    pxi_format (from->file_note, sizeof from->file_note, "%s%.*s", lack,
-                (int)(sizeof answer.why - 1 - skipped), answer.why + skipped);
+    pxi_reason_word (&answer.why, from->file_note, sizeof from->file_note);
     pxi_print_plain (from->file_note);
 }
 

@@ -12,8 +12,8 @@
 
 #include "base/print.h"
 #include "cli/output.h"
-#include "commands/policy/causes.h"
 #include "common/plot.h"
+#include "wire/reason.h"
 #include "peer-bench/amounts.h"
 
 enum { CURVE_ROWS = 12, CURVE_COLUMNS = 56 };
@@ -95,8 +95,8 @@ const char *results_explain (const member *unable)
         return *unable->unused.why ? unable->unused.why
                                    : "it cannot run the program; see the log of its peerd";
     default:
-        return causes_explain (&unable->unused)
-                   ? causes_explain (&unable->unused)
+        return pxi_unused_explain (&unable->unused)
+                   ? pxi_unused_explain (&unable->unused)
                    : "it refused the program's tasks; see the log of its peerd";
     }
 }

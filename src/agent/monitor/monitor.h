@@ -12,6 +12,7 @@
 #include "module/load.h"
 #include "net/transport.h"
 #include "wire/description.h"
+#include "wire/reason.h"
 
 typedef struct pxi_sheet pxi_sheet;
 
@@ -96,17 +97,20 @@ void pxi_members_forget (pxi_agent *agent, bool only_removed);
 
 /* ---- bystanders.c: peers that do not help with a job ----------------------------------------- */
 
-/* Keep why a peer cannot run a program, in the words of its executor, or what it has instead of what a job needs:
- * `module` is then the key of the need. The text may hold any bytes. */
-void pxi_reasons_note (pxi_agent *agent, uint64_t peer, uint64_t module, const void *text,
-                       size_t size);
-/* Return the text; NULL = not known. */
-const char *pxi_reasons_find (const pxi_agent *agent, uint64_t peer, uint64_t module);
-/* In place of a module's key: the text says why the peer's host is paused. */
+/* Keep why a peer cannot run a program, or what it has instead of what a job needs: `module` is then the key of the
+ * need. */
+void pxi_reasons_note (pxi_agent *agent, uint64_t peer, uint64_t module, px_reason reason);
+/* NULL = no reason is known. */
+const px_reason *pxi_reasons_find (const pxi_agent *agent, uint64_t peer, uint64_t module);
+/* In place of a module's key: the reason says why the peer's host is paused. */
 #define PXI_REASON_PAUSED UINT64_MAX
+/* Return the frame of a PXI_REASON; NULL: out of memory. */
+pxi_bytes *pxi_reasons_encode (const px_reason *reason);
+/* Keep the reason in such a frame. False: it is malformed. */
+bool pxi_reasons_receive (pxi_agent *agent, uint64_t peer, uint64_t module, const pxi_bytes *frame);
 /* Return the bystanders of a job, for the caller to free (). It may be NULL. *n_there: all peers in reach. */
-px_bystander *pxi_bystanders_look (pxi_agent *agent, const pxi_root *root, uint32_t *n,
-                                   uint32_t *n_there);
+pxi_unused *pxi_bystanders_look (pxi_agent *agent, const pxi_root *root, uint32_t *n,
+                                 uint32_t *n_there);
 /* Return whether the log should name the bystanders of a finished job. It names a host of another version once. */
 bool pxi_bystanders_are_news (pxi_agent *agent, const pxi_root *root);
 /* Write the bystanders of a job in one line; "" = all peers help, the job needs no help, or `root` is NULL. */
@@ -114,10 +118,6 @@ void pxi_bystanders_read (pxi_agent *agent, const pxi_root *root, char *text, si
 /* Name the bystanders of a root that runs here with their reasons, or only those that cannot run its program. */
 void pxi_bystanders_name (pxi_agent *agent, const pxi_agent_job *job, bool only_unable, char *text,
                           size_t size);
-/* Write one line, counted by cause, without a newline. Return its length as snprintf () does; 0 = nothing to say.
- * Sorts the bystanders. Any thread. */
-size_t pxi_bystanders_print (px_bystander *bystanders, size_t n, size_t n_there, char *text,
-                             size_t size);
 
 /* ---- why.c: why results are not known -------------------------------------------------------- */
 

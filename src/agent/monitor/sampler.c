@@ -217,8 +217,8 @@ void pxi_sampler_end_root (pxi_agent *agent, pxi_root *root)
             dprintf (sampler->fd, "worked %s\n", share->peer_name);
     }
     for (uint32_t i = 0; i < root->n_bystanders; i++)
-        dprintf (sampler->fd, "unused %d %s %s\n", (int)root->bystanders[i].cause,
-                 root->bystanders[i].peer_name, root->bystanders[i].why);
+        dprintf (sampler->fd, "unused %d %s %s\n", (int)root->bystanders[i].peer.cause,
+                 root->bystanders[i].peer.peer_name, root->bystanders[i].peer.why);
     pthread_mutex_unlock (&root->lock);
 }
 

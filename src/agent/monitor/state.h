@@ -261,12 +261,12 @@ int32_t pxi_history_kind (pxi_history *history, const char *name);
 
 /* ---- all ------------------------------------------------------------------------------------- */
 
-/* Words of executors: why peers cannot run programs. */
+/* Why peers cannot run programs. */
 typedef struct pxi_reasons {
     struct {
         uint64_t peer, module;
         uint64_t noted_ns;
-        char text[PX_BYSTANDER_WHY_SIZE];
+        px_reason reason;
     } latest[PXI_REASONS_MAX];
     uint32_t n; /* so far */
 } pxi_reasons;

@@ -31,8 +31,8 @@ enum {
 };
 
 typedef enum pxi_frame_kind {
-    /* First from the process, its module is loaded: part 0 = the table (module/told.h). Or it cannot be: meta = why,
-     * for people. In both, part 1 = what the program printed before. */
+    /* First from the process, its module is loaded: part 0 = the table (module/told.h). Or it cannot be: `code` and
+     * meta are those of a px_reason. In both, part 1 = what the program printed before. */
     PXI_FRAME_READY = 1,
     PXI_FRAME_REFUSED,
     PXI_FRAME_OPEN,    /* to the process: meta = pxi_open; part 0 = the job's specification */

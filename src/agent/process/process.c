@@ -331,6 +331,10 @@ static bool take_greeting (pxi_process *process, pxi_frame *frame)
     process->refused_err = PX_ENOMODULE;
     snprintf (process->refused, sizeof process->refused, "%.*s", (int)frame->header.meta_size,
               frame->meta ? (const char *)frame->meta : "");
+    if (frame->header.code == PX_REASON_LACKS_LIBRARY) {
+        process->lacked = pxi_reason_of (frame->header.code, process->refused);
+        pxi_reason_word (&process->lacked, process->refused, sizeof process->refused);
+    }
     return true;
 }
 

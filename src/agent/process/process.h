@@ -10,6 +10,7 @@
 #include "agent/program.h"
 #include "exec/port.h"
 #include "module/load.h"
+#include "wire/reason.h"
 
 typedef enum pxi_process_state {
     PXI_PROCESS_IDLE,   /* no job: may be opened for one of its module */
@@ -50,6 +51,7 @@ typedef struct pxi_process {
     /* Text that the program printed before it called px_main (); NULL = none. */
     pxi_bytes *printed_first;
     char refused[240]; /* why it could not; "" = it could, or has not said */
+    px_reason lacked;  /* the same as a code, if a library is missing */
     px_err refused_err;
 } pxi_process;
 

@@ -67,7 +67,7 @@ static pxi_agent_process *start (pxi_agent *agent, const pxi_module *module,
         return NULL;
     if (pxi_process_start (&program, module, part_size_max, &process->client, why) != PX_OK) {
         free (process);
-        pxi_reasons_note (agent, agent->id, module->key, why, strlen (why));
+        pxi_reasons_note (agent, agent->id, module->key, pxi_reason_of (PX_REASON_OTHER, why));
         pxi_agent_step (agent, &failed);
         return NULL;
     }
@@ -194,8 +194,10 @@ static void reap (pxi_agent *agent, pxi_agent_process *process)
     if (!process->client->refused[0])
         return;
     pxi_log (&agent->log, PX_LOG_ERROR, "executor", "%s", process->client->refused);
-    pxi_reasons_note (agent, agent->id, process->client->module->key, process->client->refused,
-                      strlen (process->client->refused));
+    pxi_reasons_note (agent, agent->id, process->client->module->key,
+                      process->client->lacked.code
+                          ? process->client->lacked
+                          : pxi_reason_of (PX_REASON_OTHER, process->client->refused));
     pxi_event failed = unable (process->client->module);
     failed.err = process->client->refused_err;
     pxi_agent_step (agent, &failed);

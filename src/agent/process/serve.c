@@ -26,6 +26,8 @@
 #include "base/origin.h"
 #include "base/sized.h"
 #include "module/files.h"
+#include "module/loader_error.h"
+#include "wire/reason.h"
 #include "module/told.h"
 #include "module/values.h"
 #include "module/variables/variables.h"
@@ -372,8 +374,12 @@ static bool greet (exec_server *server, pxi_frame *frame)
 /* Tell the peer why. Return false, as there is nothing to serve. */
 static bool refuse (exec_server *server, const char *why)
 {
-    pxi_frame frame = {.header = {.kind = PXI_FRAME_REFUSED, .meta_size = (uint32_t)strlen (why)},
-                       .meta = strdup (why)};
+    const char *library;
+    const int size = pxi_loader_find_missing (why, &library);
+    pxi_frame frame = {.header = {.kind = PXI_FRAME_REFUSED,
+                                  .code = size ? PX_REASON_LACKS_LIBRARY : PX_REASON_OTHER,
+                                  .meta_size = (uint32_t)(size ? (size_t)size : strlen (why))},
+                       .meta = strdup (size ? library : why)};
     greet (server, &frame);
     return false;
 }

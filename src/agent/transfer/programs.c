@@ -180,7 +180,7 @@ void pxi_programs_forget (pxi_agent *agent, uint64_t key)
 static void cannot (pxi_agent *agent, uint64_t key, const char *why)
 {
     pxi_log (&agent->log, PX_LOG_WARNING, "program", "%s", why);
-    pxi_reasons_note (agent, agent->id, key, why, strlen (why));
+    pxi_reasons_note (agent, agent->id, key, pxi_reason_of (PX_REASON_OTHER, why));
     pxi_agent_step (
         agent,
         &(pxi_event){.kind = PXI_EV_MODULE, .module = key, .flag = true, .err = PX_ENOMODULE});
@@ -458,7 +458,8 @@ void pxi_programs_ready (pxi_agent *agent, const pxi_agent_process *process)
     if (err != PX_OK) {
         brought->is_rejected = true;
         pxi_log (&agent->log, PX_LOG_WARNING, "program", "%s", why);
-        pxi_reasons_note (agent, agent->id, brought->module->key, why, strlen (why));
+        pxi_reasons_note (agent, agent->id, brought->module->key,
+                          pxi_reason_of (PX_REASON_OTHER, why));
     }
     pxi_event event = {
         .kind = PXI_EV_MODULE, .module = brought->module->key, .flag = err != PX_OK, .err = err};

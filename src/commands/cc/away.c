@@ -6,6 +6,7 @@
 #include "commands/cc/state.h"
 #include "commands/policy/causes.h"
 #include "commands/protocol/outputs.h"
+#include "commands/protocol/unused.h"
 
 enum { STARTS_MAX = 3 /* of one call on other hosts */ };
 
@@ -59,25 +60,27 @@ void away_send (dispatcher *by, client *call)
  * upgraded. */
 static void take_bystanders (dispatcher *by, client *call)
 {
-    static px_bystander all[HOSTS_MAX];
-    size_t n = px_job_bystanders (call->job, all, HOSTS_MAX);
-    for (size_t i = 0; i < n && i < HOSTS_MAX; i++) {
+    size_t n;
+    pxi_unused *all = unused_list (call->job, &n);
+    for (const pxi_unused *at = all; at < all + n; at++) {
         char line[PX_WHY_SIZE];
-        const char *why = causes_explain (&all[i]);
-        const bool differs = all[i].cause == PX_BYSTANDER_OLDER;
-        if (differs || (call->kind && why && causes_read (why, NULL) == CAUSE_LACKS)) {
-            causes_print (line, sizeof line, all[i].peer_name,
-                          differs ? "is not used" : "is not used for some commands", why);
+        const char *host = at->peer.peer_name,
+                   *why = pxi_unused_is_spared (at) ? NULL : pxi_unused_explain (&at->peer);
+        const bool differs = at->peer.cause == PX_BYSTANDER_OLDER;
+        if (differs || (call->kind && why && at->reason.code == PX_REASON_LACKS)) {
+            pxi_format (line, sizeof line, "%s is not used%s: %s", host,
+                        differs ? "" : " for some commands", why);
             if (answers_is_news (by, why))
                 text_push (&by->lines, line);
-        } else if (all[i].cause != PX_BYSTANDER_SILENT) {
-            if (why || all[i].cause == PX_BYSTANDER_UNFIT)
-                leave_out (by, all[i].peer_name, why, false);
-        } else if (hosts_note_silence (by->hosts, all[i].peer_name)) {
-            causes_print (line, sizeof line, all[i].peer_name, "is not used for now", why);
+        } else if (at->peer.cause != PX_BYSTANDER_SILENT) {
+            if (why || at->peer.cause == PX_BYSTANDER_UNFIT)
+                leave_out (by, host, why, false);
+        } else if (hosts_note_silence (by->hosts, host)) {
+            pxi_format (line, sizeof line, "%s is not used for now: %s", host, why);
             text_push (&by->lines, line);
         }
     }
+    free (all);
 }
 
 /* Return the result of a job with both outputs, if it is whole. The caller frees it. */

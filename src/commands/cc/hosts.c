@@ -6,7 +6,6 @@
 #include "base/cgroup.h"
 #include "base/number.h"
 #include "base/print.h"
-#include "commands/policy/causes.h"
 #include "core/limits.h"
 
 #define OUT_NS UINT64_C (60000000000)
@@ -108,8 +107,8 @@ bool hosts_leave_out (hosts *of, const char *name, const char *why, bool is_tran
     host->out_ns = paused ? paused->outage.until_ns : px_deadline_ns (OUT_NS);
     host->is_told |= is_news;
     if (is_news)
-        causes_print (line, PX_WHY_SIZE, name,
-                      is_transient ? "is paused, and will be tried again" : "is not used", why);
+        pxi_format (line, PX_WHY_SIZE, "%s %s: %s", name,
+                    is_transient ? "is paused, and will be tried again" : "is not used", why);
     hosts_look (of);
     return is_news;
 }

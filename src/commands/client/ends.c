@@ -397,7 +397,8 @@ static command_fault read_fault (const fleet_end *ended, char why[LIMITS_WHY_SIZ
         const program_search here = {environ, ""};
         if (program_can_start (&here, at, true, why) &&
             (!(ended->result->flags & RESULT_HAD_ROOT) || program_is_of_host (&here, at, real))) {
-            pxi_format (why, LIMITS_WHY_SIZE, COMMAND_LACKS "%s", lack);
+            const px_reason lacked = pxi_reason_of (PX_REASON_LACKS, lack);
+            pxi_reason_word (&lacked, why, LIMITS_WHY_SIZE);
             return FAULT_SURE;
         }
         at = lack + strlen (lack) + 1;
@@ -412,12 +413,10 @@ static command_fault read_fault (const fleet_end *ended, char why[LIMITS_WHY_SIZ
 
 static void note_pause (struct run *in, const char *host, const char *why)
 {
-    char line[PX_WHY_SIZE];
     if (!rerun_pause (&in->policy, host, why, px_now_ns ()))
         return;
-    causes_print (line, sizeof line, host, "is paused, and will be tried again", why);
     report_hide (in->report);
-    output_tell ("peer-run: warning: %s\n", line);
+    output_tell ("peer-run: warning: %s is paused, and will be tried again: %s\n", host, why);
 }
 
 /* Return true if a command that was killed for memory starts again. */

@@ -203,8 +203,8 @@ bool fleet_take (fleet *of, fleet_end *end);
 void fleet_name_paused (const fleet *of, char *line, size_t size);
 /* Warn of the programs and fonts that commands have used in another version. Return false if there were none. */
 bool fleet_tell_versions (fleet *of);
-/* End the job, in which no command runs, and list the peers that did not help, as px_job_bystanders () does. */
-size_t fleet_finish (fleet *of, px_bystander *bystanders, size_t n_max);
+/* End the job, in which no command runs, and return the peers that it did not use, as unused_list () does. */
+pxi_unused *fleet_finish (fleet *of, size_t *n);
 /* True if the peer of this name has the slots of this host. */
 bool fleet_is_here (const fleet *of, const char *peer);
 /* True if the job has ended: all commands that have had no end will have none. */

@@ -1,10 +1,10 @@
 /* The last lines of a run: one for each host that did not help, or not as it should, with what it lacks. */
 #include <errno.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/print.h"
-#include "commands/policy/causes.h"
 #include "commands/client/state.h"
 #include "cli/output.h"
 
@@ -14,20 +14,19 @@ enum { BYSTANDERS_MAX = 1024 };
 
 static void tell (const char *host, const char *verb, const char *why)
 {
-    char line[PX_WHY_SIZE];
-    causes_print (line, sizeof line, host, verb, why);
-    output_tell ("peer-run: %s\n", line);
+    output_tell ("peer-run: %s %s: %s\n", host, verb, why);
 }
 
 /* Return why a peer did not help; NULL = that is no news. */
-static const char *explain (const struct run *in, const px_bystander *peer)
+static const char *explain (const struct run *in, const pxi_unused *unused)
 {
-    if (fleet_is_here (in->fleet, peer->peer_name) ||
+    const px_bystander *peer = &unused->peer;
+    if (fleet_is_here (in->fleet, peer->peer_name) || pxi_unused_is_spared (unused) ||
         (peer->cause == PX_BYSTANDER_SILENT && px_now_ns () - in->loop_ns < SILENT_NS))
         return NULL;
     return peer->cause == PX_BYSTANDER_UNFIT && in->settings.reserved && peer->why[0]
                ? peer->why
-               : causes_explain (peer);
+               : pxi_unused_explain (peer);
 }
 
 /* Tell of a host at which commands have ended. Return true if it was barred, and write why. */
@@ -59,16 +58,16 @@ static bool tell_judged (const rerun_host *host, char why[PX_BYSTANDER_WHY_SIZE]
 }
 
 /* An office may have many paused hosts, so only one is named. */
-static void tell_paused (struct run *in, const px_bystander *all, size_t n)
+static void tell_paused (struct run *in, const pxi_unused *all, size_t n)
 {
     const px_bystander *first = NULL;
     size_t n_more = 0;
     for (size_t i = 0; i < n; i++) {
-        if (all[i].cause != PX_BYSTANDER_BUSY || !all[i].why[0] ||
-            rerun_find (&in->policy, all[i].peer_name, false))
+        if (all[i].reason.code != PXI_WHY_PAUSED ||
+            rerun_find (&in->policy, all[i].peer.peer_name, false))
             continue;
         n_more += first != NULL;
-        first = first ? first : &all[i];
+        first = first ? first : &all[i].peer;
     }
     if (first && n_more)
         output_tell ("peer-run: %s was not used: %s; %zu other %s paused too (see peer-top)\n",
@@ -115,26 +114,29 @@ bool helpers_report (struct run *in, int exit_code)
         fleet_cancel (in->fleet);
     else if (in->driver.has_withdrawn)
         fleet_abandon (in->fleet);
-    size_t n = has_others ? fleet_finish (in->fleet, all, BYSTANDERS_MAX) : 0, n_left = 0;
+    size_t n = 0, n_left = 0;
+    pxi_unused *unused = has_others ? fleet_finish (in->fleet, &n) : NULL;
     if (lacks_key)
         tell_missing_key (in);
     if (in->payoff.n_kept > in->payoff.n_remote && in->n_remote_slots && !lacks_key &&
         !in->settings.fleet.head.is_driven)
         output_tell ("peer-run: commands ran locally, which is faster than sending their files; to "
                      "run them remotely anyway, add --not-here\n");
-    tell_paused (in, all, is_told ? 0 : n);
-    for (size_t i = 0; i < n; i++) {
-        const char *why = is_told ? NULL : explain (in, &all[i]);
-        if (rerun_find (&in->policy, all[i].peer_name, false))
+    tell_paused (in, unused, is_told ? 0 : n);
+    for (size_t i = 0; i < n && n_left < BYSTANDERS_MAX; i++) {
+        const px_bystander *peer = &unused[i].peer;
+        const char *why = is_told ? NULL : explain (in, &unused[i]);
+        if (rerun_find (&in->policy, peer->peer_name, false))
             continue;
-        if (why && !(lacks_key && all[i].cause == PX_BYSTANDER_NO_KEY))
-            tell (all[i].peer_name,
-                  all[i].cause == PX_BYSTANDER_SILENT && losses_has_host (in, all[i].peer_name)
+        if (why && !(lacks_key && peer->cause == PX_BYSTANDER_NO_KEY))
+            tell (peer->peer_name,
+                  peer->cause == PX_BYSTANDER_SILENT && losses_has_host (in, peer->peer_name)
                       ? "was lost"
                       : "was not used",
                   why);
-        all[n_left++] = all[i];
+        all[n_left++] = *peer;
     }
+    free (unused);
     const bool has_told_versions = in->fleet && fleet_tell_versions (in->fleet);
     for (size_t i = 0; i < in->policy.n && n_left < BYSTANDERS_MAX; i++) {
         if (has_told_versions)

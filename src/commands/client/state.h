@@ -11,6 +11,7 @@
 
 #include "base/list.h"
 #include "base/log.h"
+#include "commands/protocol/live_output.h"
 #include "commands/protocol/channel.h"
 #include "commands/policy/fallback.h"
 #include "commands/policy/rerun.h"

@@ -41,9 +41,9 @@ typedef struct coordinator_plan {
     void (*note_resumed) (void *context, uint64_t number, const char *peer, const char *before);
     /* Notified of each heartbeat of an attempt whose command has no result yet; may be NULL. */
     void (*note_heartbeat) (void *context, const question_head *head, const char *peer);
-    /* Notified when an attempt starts in place on a remote host; may be NULL. `why` is as for vroot_probe (). */
+    /* Notified when an attempt starts in place on a remote host; may be NULL. */
     void (*note_claim) (void *context, uint64_t serial, uint64_t attempt, const char *peer,
-                        const char *why);
+                        const px_reason *no_root);
     system_note_fn *note_system; /* of news about a host's system software; may be NULL */
 } coordinator_plan;
 

@@ -7,6 +7,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/disk.h"
+
 #define OUTAGE_PAUSE_MIN_NS UINT64_C (1000000000)
 /* The core ends a job whose only host has returned no result for 30 seconds, so a pause must be shorter. */
 #define OUTAGE_PAUSE_MAX_NS UINT64_C (16000000000)
@@ -36,7 +38,7 @@ static inline void outage_note (outage *of, uint64_t now_ns)
 static inline bool outage_is_shortage (int error)
 {
     return error == EMFILE || error == ENFILE || error == ENOMEM || error == ENOBUFS ||
-           error == EAGAIN || error == ENOSPC || error == EDQUOT;
+           error == EAGAIN || pxi_disk_error_is_full (error);
 }
 
 #endif

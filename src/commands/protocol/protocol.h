@@ -18,6 +18,7 @@
 #include <peerexec/file.h>
 #include <peerexec/peer.h>
 
+#include "wire/reason.h"
 #include "wire/text.h"
 
 #define COMMAND_TASK "command.lead"
@@ -30,14 +31,6 @@
 #define OBSERVED_VARIABLE                                                                          \
     "PEEREXEC_OBSERVED" /* tells an observed Python worker its private directory */
 #define COMMAND_MODULE "px_command.so"
-
-/* Begins each reason of a host that lacks something, as px_job_bystanders_print () expects it. */
-#define COMMAND_LACKS "the program lacks "
-#define COMMAND_CANNOT_STORE                                                                       \
-    "it cannot store files: %s; it needs a writable TMPDIR and CACHE_DIRECTORY"
-#define COMMAND_LACKS_ROOT COMMAND_LACKS "a virtual root: " /* the cure follows */
-/* The reason of a peer that leaves the commands to the slots of peer-run, or keeps its host free. */
-#define COMMAND_SAME_HOST PXI_TEXT_SAME_HOST
 
 /* The exit codes of a shell for a command that it cannot start. */
 enum { EXIT_NOT_STARTED = 126, EXIT_NOT_FOUND = 127 };

@@ -19,7 +19,7 @@
 #include "core/limits.h"
 
 typedef enum question_kind {
-    QUESTION_CLAIM, /* may this attempt start in place? A remote host adds why it has no virtual root */
+    QUESTION_CLAIM, /* may this attempt start in place? A px_reason may say why its host has no virtual root */
     QUESTION_BEGIN, /* may it start in a virtual root? Requests follow, and the reply has facts */
     QUESTION_LOOK,  /* requests follow, and the reply has facts */
     QUESTION_ALIVE, /* a heartbeat; the read set so far may follow */

@@ -6,6 +6,7 @@
 #include <limits.h>
 
 #include "commands/protocol/place.h"
+#include "wire/reason.h"
 
 #define COMMAND_SURVEY_TASK "command.survey"
 
@@ -25,8 +26,8 @@ typedef enum survey_mode {
 } survey_mode;
 
 typedef struct survey_answer {
-    uint32_t mode;         /* survey_mode */
-    char why[PX_WHY_SIZE]; /* the host has no virtual root; "" = it has one, or needs none */
+    uint32_t mode; /* survey_mode */
+    px_reason why; /* the host has no virtual root; none = it has one, or needs none */
 } survey_answer;
 
 #endif

@@ -75,10 +75,10 @@ reply_kind attempt_ask (work *of, question_kind kind, const void *bytes, size_t 
 
 /* A call of peer-cc is a job of its own and has no other mode, so a probe would only cost time. */
 vroot_support attempt_probe_root (const command_plan *plan, const command_place *place,
-                                  char why[PX_WHY_SIZE])
+                                  px_reason *why)
 {
     if (!vroot_is_installed (why))
-        return causes_read (why, NULL) == CAUSE_LACKS_ROOT ? VROOT_UNSUPPORTED : VROOT_UNKNOWN;
+        return why->code == PXI_WHY_LACKS_ROOT ? VROOT_UNSUPPORTED : VROOT_UNKNOWN;
     return plan->is_call ? VROOT_SUPPORTED : vroot_probe (place, why);
 }
 
@@ -151,7 +151,8 @@ reply_kind attempt_claim (work *of)
         return REPLY_DONE;
     }
     of->attempt = pxi_clock_ns ();
-    return attempt_ask (of, QUESTION_CLAIM, of->setup->no_root, strlen (of->setup->no_root), NULL);
+    const px_reason *no_root = &of->setup->no_root;
+    return attempt_ask (of, QUESTION_CLAIM, no_root, no_root->code ? sizeof *no_root : 0, NULL);
 }
 
 void attempt_end (work *of)

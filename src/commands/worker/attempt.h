@@ -14,7 +14,7 @@ reply_kind attempt_ask (work *of, question_kind kind, const void *bytes, size_t 
 bool attempt_find_mounts (work *of);
 /* Find out whether this peer can run commands of the job in a virtual root. If not, write why. */
 vroot_support attempt_probe_root (const command_plan *plan, const command_place *place,
-                                  char why[PX_WHY_SIZE]);
+                                  px_reason *why);
 /* Replace the mode that this host would choose by the one that holds for the run. False: there was no reply. */
 bool attempt_agree_on_mode (work *of, file_mode *mode);
 /* Return true if this attempt is a speculative one, and an earlier one still runs. */

@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -20,15 +19,12 @@
 
 enum { ERRORS_SIZE = 8192 /* bytes at each end of standard error */, NAMES_MAX = 12 };
 
-void blame_note (work *of, command_fault fault, const char *format, ...)
+/* Results are stored, and their notes are only shown, so a note has the words of its reason. */
+static void note_fault (work *of, command_fault fault, px_reason why)
 {
     char note[LIMITS_WHY_SIZE];
-    va_list arguments;
-    va_start (arguments, format);
-    pxi_format_list (note, sizeof note, format, arguments);
-    va_end (arguments);
     of->result.fault = fault;
-    text_push (&of->note, note);
+    text_push (&of->note, pxi_reason_word (&why, note, sizeof note));
 }
 
 /* ---- memory ----------------------------------------------------------------------------------- */
@@ -133,7 +129,8 @@ static bool look_at_name (work *of, char *name)
     if (of->note.size + 2 * LIMITS_WHY_SIZE < COMMAND_NOTE_SIZE &&
         !program_can_start (&search, name, true, lack)) {
         text_push (&of->note, name);
-        blame_note (of, FAULT_LACKS, "%s", lack);
+        text_push (&of->note, lack);
+        of->result.fault = FAULT_LACKS;
     }
     return true;
 }
@@ -161,8 +158,11 @@ static void look_for_names (work *of, char *errors, int status)
             n += look_at_name (of, line);
         }
     }
-    if (lacked && !of->result.fault)
-        blame_note (of, FAULT_MAYBE, COMMAND_LACKS "%.*s", (int)strcspn (lacked, ":"), lacked);
+    if (lacked && !of->result.fault) {
+        px_reason why = pxi_reason_of (PX_REASON_LACKS, lacked);
+        *strchrnul (why.detail, ':') = '\0';
+        note_fault (of, FAULT_MAYBE, why);
+    }
 }
 
 /* ---- all -------------------------------------------------------------------------------------- */
@@ -188,27 +188,22 @@ void blame_host (work *of, int errors_fd)
     if (of->result.is_like_here || of->result.fault || of->result.exit_code < 0)
         return;
     read_ends (errors_fd, errors);
-    bool is_transient = *vroot_fault (of->root);
-    if (is_transient)
-        blame_note (of, FAULT_SURE, "%s", vroot_fault (of->root));
-    else if (status == 128 + SIGILL)
-        blame_note (of, FAULT_MAYBE,
-                    "its CPU lacks an instruction that the program uses (signal 4)");
+    const px_reason *fault = vroot_fault (of->root);
+    px_reason why =
+        fault ? *fault : (px_reason){.code = status == 128 + SIGILL ? PXI_WHY_OLD_CPU : 0};
+    bool is_transient = fault;
     for (size_t i = 0; i < sizeof disk_errors / sizeof *disk_errors; i++) {
-        if (!status || of->result.fault || !strstr (errors, pxi_error_english (disk_errors[i])))
+        const char *error = pxi_error_english (disk_errors[i]);
+        if (!status || why.code || !strstr (errors, error))
             continue;
-        if (of->root && disk_errors[i] == EROFS)
-            blame_note (of, FAULT_MAYBE,
-                        "its system directories, such as /usr, are read-only for commands; write "
-                        "to /tmp or your project, or add --software host to write to a file system "
-                        "that is mounted there");
-        else
-            blame_note (of, FAULT_MAYBE, "it had a disk error: %s",
-                        pxi_error_english (disk_errors[i]));
+        why = pxi_reason_of (
+            of->root && disk_errors[i] == EROFS ? PXI_WHY_READ_ONLY : PXI_WHY_DISK_ERROR, error);
         is_transient = !of->root && outage_is_shortage (disk_errors[i]);
     }
-    if (is_transient && of->note.size)
-        setup_pause (of, of->note.bytes);
+    if (why.code)
+        note_fault (of, fault ? FAULT_SURE : FAULT_MAYBE, why);
+    if (is_transient)
+        setup_pause (of, &why);
     if (!of->result.fault && *errors && !vroot_borrows (of->root))
         look_for_names (of, errors, status);
 }

@@ -14,8 +14,6 @@ void blame_memory (work *of, command_result *result, pid_t pid, uint32_t mark,
                    const pxi_child_death *death);
 /* Look at how the command has ended, and at its standard error. */
 void blame_host (work *of, int errors);
-/* Note a fault, and the text that follows "the program lacks" or "it". */
-void blame_note (work *of, command_fault fault, const char *format, ...) PX_PRINTF (3, 4);
 
 /* Return true if the end of a command does not count, since this host shuts down. This may wait for up to two seconds
  * if SIGTERM has killed the command. `start_ns` is the command's start by pxi_clock_ns (). */

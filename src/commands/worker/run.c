@@ -283,16 +283,23 @@ static px_err return_unstarted (work *of, const char *why)
     return attempt_finish (of, bytes, command_result_size (result), NULL, NULL);
 }
 
+/* The same because of a fault of this host. */
+static px_err return_faulted (work *of, const px_reason *why)
+{
+    char sentence[PX_WHY_SIZE];
+    of->result.fault = FAULT_SURE;
+    return return_unstarted (of, pxi_reason_word (why, sentence, sizeof sentence));
+}
+
 /* This host runs no command of the job, at least for now. The peer of a detached root takes its own subtasks
  * whatever they say, so it gives them back, and not too quickly. */
-static px_err refuse (work *of, const char *why)
+static px_err refuse (work *of, const px_reason *why)
 {
     of->note.size = 0;
     if (!work_has_root ())
-        return px_task_cannot (of->task, "%s", why);
+        return px_task_refuse (of->task, why);
     pxi_poll_until (NULL, 0, pxi_clock_ns () + 100 * PXI_MS);
-    of->result.fault = FAULT_SURE;
-    return return_unstarted (of, why);
+    return return_faulted (of, why);
 }
 
 /* This host shuts down. Its peer reports the failure as a loss (agent/process/shutdown.h). The root of a detached job
@@ -331,11 +338,11 @@ uint32_t work_copy_flags (const work *of)
                                      : RESULT_IS_OBSERVED | RESULT_CANNOT_ASK;
 }
 
-static px_err ask_for_copies (work *of, const char *why)
+static px_err ask_for_copies (work *of, const px_reason *no_root)
 {
     of->note.size = 0;
     of->result.flags = RESULT_WANTS_COPIES | work_copy_flags (of);
-    return return_unstarted (of, causes_read (why, &why) == CAUSE_LACKS_ROOT ? why : "");
+    return return_unstarted (of, no_root->code == PXI_WHY_LACKS_ROOT ? no_root->detail : "");
 }
 
 /* The submitter treats this as an abort. */
@@ -348,29 +355,26 @@ static px_err return_unshared (work *of)
 }
 
 /* The result keeps the time that the command has run in vain. Unlike a refusal, it would end other attempts. */
-static px_err pause_host (work *of, const char *why)
+static px_err pause_host (work *of, const px_reason *why)
 {
     command_result *result = &of->result;
     of->note.size = result->output_size = result->files_size = result->flags = 0;
     result->exit_code = result->signal = 0;
-    result->fault = FAULT_SURE;
     setup_pause (of, why);
-    return attempt_has_twin (of) ? refuse (of, why) : return_unstarted (of, why);
+    return attempt_has_twin (of) ? refuse (of, why) : return_faulted (of, why);
 }
 
 /* A run does not wait for a host that is misconfigured from the start. */
 px_err work_give_back (work *of, int error)
 {
-    char why[PX_WHY_SIZE];
-    const char *fault = vroot_fault (of->root);
-    if (*fault)
-        return (of->plan->is_call && causes_read (fault, NULL) == CAUSE_LACKS_ROOT
-                    ? refuse
-                    : pause_host) (of, fault);
-    vroot_explain (error, why);
+    const px_reason *fault = vroot_fault (of->root);
+    if (fault)
+        return of->plan->is_call && fault->code == PXI_WHY_LACKS_ROOT ? refuse (of, fault)
+                                                                      : pause_host (of, fault);
+    const px_reason why = vroot_explain (error);
     return outage_is_shortage (error) || of->setup->has_run || of->result.run_ns
-               ? pause_host (of, why)
-               : refuse (of, why);
+               ? pause_host (of, &why)
+               : refuse (of, &why);
 }
 
 /* An aborted command was killed by this host, which is no failure of its own. */
@@ -382,11 +386,11 @@ static px_err finish (work *of, char *const *words, const int streams[3])
         vroot_abort (of->root, ABORT_BORROWS, "/usr");
     int log = of->root || of->copy ? attempt_write_log (of) : -1;
     bool may_repeat = (of->root || of->copy) && !of->plan->once && !of->result.was_ended;
-    if (may_repeat && (*vroot_fault (of->root) || (log < 0 && outage_is_shortage (errno)))) {
+    if (may_repeat && (vroot_fault (of->root) || (log < 0 && outage_is_shortage (errno)))) {
         pxi_descriptor_close (log);
         return work_give_back (of, errno);
     }
-    if ((of->root || of->copy) && log < 0 && !*vroot_fault (of->root))
+    if ((of->root || of->copy) && log < 0 && !vroot_fault (of->root))
         return px_task_fail (of->task, "the files of a command cannot be read: %s",
                              strerror (errno));
     show_failure (of, words);
@@ -538,23 +542,24 @@ static bool is_back_too_soon (const work *of)
 /* A persistent worker keeps the number of its slot between its tasks: that is one of this process. */
 static px_err run_in_turn (work *of, reservation *reserved)
 {
-    char why[PX_WHY_SIZE];
-    setup_answer answer = setup_admit (of, why);
+    px_reason why;
+    char limit[LIMITS_WHY_SIZE];
+    setup_answer answer = setup_admit (of, &why);
     if (answer == SETUP_FAULT)
-        return of->err ? of->err : pause_host (of, why);
+        return of->err ? of->err : pause_host (of, &why);
     if (answer == SETUP_REFUSES)
-        return refuse (of, why);
+        return refuse (of, &why);
     if (answer != SETUP_READY)
         return answer == SETUP_UNSHARED ? return_unshared (of) : attempt_leave (of);
     if (is_back_too_soon (of))
-        return refuse (of, "its load is above --load, or its free memory is below --memfree");
+        return refuse (of, &(px_reason){.code = PXI_WHY_OVER_LIMITS});
     reserve_note_grant (of);
     if (of->is_copied && !of->request->files_size && !of->plan->is_detached)
-        return ask_for_copies (of, why);
-    const bool is_limited = !wait_for_host (of, why);
+        return ask_for_copies (of, &why);
+    const bool is_limited = !wait_for_host (of, limit);
     of->setup->limited_ns = is_limited ? pxi_clock_ns () : 0;
     if (is_limited)
-        return return_unstarted (of, why);
+        return return_unstarted (of, limit);
     if (server_must_decline (of))
         return slots_take (of) ? server_decline (of) : PX_ECANCELLED;
     if (!gate_enter (of))

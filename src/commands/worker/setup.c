@@ -21,8 +21,6 @@
 #include "commands/policy/modes.h"
 #include "commands/worker/in_place.h"
 
-#define NO_ANSWER "peer-run did not answer that host's requests; check the network between them"
-
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* protects what follows, and all setups */
 static setup *first;
 
@@ -122,7 +120,7 @@ static void make_environment (setup *made, const work *of)
     has_all |= made->is_own;
     made->is_like_here &= has_all;
     if (!has_all && made->is_same_host && of->plan->own_peer[0])
-        snprintf (made->refusal, sizeof made->refusal, COMMAND_SAME_HOST);
+        made->refusal = (px_reason){.code = PXI_WHY_SAME_HOST};
     if (!has_all && *place->path)
         put_path (to, place->path);
     if (!has_all)
@@ -217,7 +215,7 @@ static void limit_system (setup *made, const work *of)
     if (made->is_like_here)
         return;
     if (plan->system == SYSTEM_BORROWED && is_foreign (plan))
-        strcpy (made->refusal, COMMAND_LACKS "the CPU architecture for --software mine");
+        made->refusal = pxi_reason_of (PX_REASON_LACKS, "the CPU architecture for --software mine");
     made->system = plan->system != SYSTEM_RESTARTS || !is_foreign (plan) ? (system_use)plan->system
                    : plan->is_call                                       ? SYSTEM_ABORTS
                                                                          : SYSTEM_WARNS;
@@ -240,7 +238,7 @@ static setup *setup_new (const work *of)
     make_environment (made, of);
     limit_system (made, of);
     if (of->plan->spares_host && !made->is_own && place_host_is (&made->host, &place->from.host))
-        snprintf (made->refusal, sizeof made->refusal, COMMAND_SAME_HOST);
+        made->refusal = (px_reason){.code = PXI_WHY_SAME_HOST};
     if (!made->environment.failed && !made->rooted.failed)
         return made;
     setup_free (made);
@@ -305,7 +303,7 @@ static void note_lack (const work *of, const char *lack)
                                 ? is_local_too || !plan->once
                                 : is_local_too && !plan->system && !is_foreign (plan);
     if (!may_borrow || in->mode != FILE_MODE_ROOT)
-        pxi_format (in->refusal, sizeof in->refusal, COMMAND_LACKS "%s", lack);
+        in->refusal = pxi_reason_of (PX_REASON_LACKS, lack);
     else if (!*in->lack)
         pxi_format (in->lack, sizeof in->lack, "%s", lack);
 }
@@ -324,12 +322,12 @@ static void look_for_programs (work *of)
             program_is_of_host (&search, of->place.programs[i], path))
             in->system = SYSTEM_WARNS;
     }
-    for (const char *const *locale = of->place.locales; *locale && !in->refusal[0]; locale++) {
+    for (const char *const *locale = of->place.locales; *locale && !in->refusal.code; locale++) {
         pxi_format (lack, sizeof lack, "the locale %s", *locale);
         if (!place_has_locale (*locale))
             note_lack (of, lack);
     }
-    for (size_t i = 0; of->place.programs[i] && !in->refusal[0]; i++) {
+    for (size_t i = 0; of->place.programs[i] && !in->refusal.code; i++) {
         const char *name = of->place.programs[i], *wanted = of->place.versions[i];
         if (!strcmp (wanted, PROGRAM_ABSENT))
             continue;
@@ -342,23 +340,28 @@ static void look_for_programs (work *of)
         program_version (&search, name, version);
         if (strcmp (version, wanted))
             pxi_format (in->differs, sizeof in->differs, "%s", name);
-        pxi_format (lack, sizeof lack, "this version of %s", name);
+        const bool is_strict = of->plan->same_programs && !of->plan->is_call;
+        pxi_format (lack, sizeof lack, "this version of %s%s", name,
+                    is_strict ? " (--same-programs)" : "");
         if (in->differs[0] && of->plan->is_call)
             note_lack (of, lack);
-        else if (in->differs[0] && of->plan->same_programs)
-            pxi_format (in->refusal, sizeof in->refusal, COMMAND_LACKS "%s (--same-programs)",
-                        lack);
+        else if (in->differs[0] && is_strict)
+            in->refusal = pxi_reason_of (PX_REASON_LACKS, lack);
     }
 }
 
 /* The marker file of --shared goes with peer-run, which a detached job outlives. Hosts then recognize the directory by
  * its inode number, which network file systems keep. */
-static bool has_directory (const work *of, char why[PX_WHY_SIZE])
+static bool has_directory (const work *of, px_reason *why)
 {
+    char missing[PX_WHY_SIZE];
     struct stat status;
-    return place_is_here (&of->place, why) ||
-           (of->plan->is_detached && *of->place.mark && stat (of->place.folder, &status) == 0 &&
-            status.st_ino == of->place.from.inode);
+    if (place_is_here (&of->place, missing) ||
+        (of->plan->is_detached && *of->place.mark && stat (of->place.folder, &status) == 0 &&
+         status.st_ino == of->place.from.inode))
+        return true;
+    *why = pxi_reason_of (PX_REASON_OTHER, missing);
+    return false;
 }
 
 /* With the user's home directory, commands in place also need the variables that lead to the settings in it. */
@@ -371,13 +374,13 @@ static void put_home (setup *in, const command_place *place)
 }
 
 /* Choose the file mode of a remote host, once. False: that is not possible now, and `why` says why. */
-static bool choose_mode (work *of, char why[PX_WHY_SIZE])
+static bool choose_mode (work *of, px_reason *why)
 {
     setup *in = of->setup;
     const command_plan *plan = of->plan;
     in->has_mounts = in->has_mounts || attempt_find_mounts (of);
     if (!in->has_mounts) {
-        pxi_format (why, PX_WHY_SIZE, NO_ANSWER);
+        *why = (px_reason){.code = PXI_WHY_NO_ANSWER};
         return false;
     }
     const bool may_mount = plan->modes & MODES_ROOT;
@@ -390,28 +393,28 @@ static bool choose_mode (work *of, char why[PX_WHY_SIZE])
     if (support == VROOT_UNKNOWN)
         return false;
     if (may_mount && !attempt_agree_on_mode (of, &mode)) {
-        pxi_format (why, PX_WHY_SIZE, NO_ANSWER);
+        *why = (px_reason){.code = PXI_WHY_NO_ANSWER};
         return false;
     }
     if (mode == FILE_MODE_ROOT && !host.has_root)
         return false;
     if (!may_mount && !mode)
-        strcpy (why, "it does not mount your directory from a shared file system");
+        *why = (px_reason){.code = PXI_WHY_UNSHARED};
     if (mode == FILE_MODE_IN_PLACE && in->mounts.has_home && in->mounts.proof)
         put_home (in, &of->place);
     in->has_mode = true;
     in->mode = mode;
-    strcpy (mode == FILE_MODE_NONE ? in->refusal : in->no_root, why);
+    *(mode == FILE_MODE_NONE ? &in->refusal : &in->no_root) = *why;
     return true;
 }
 
 /* The lock is held. */
-static setup_answer admit (work *of, char why[PX_WHY_SIZE])
+static setup_answer admit (work *of, px_reason *why)
 {
     setup *in = of->setup;
     bool is_remote = !*of->place.folder;
-    strcpy (why, pxi_clock_ns () < in->outage.until_ns ? in->fault : in->refusal);
-    if (*why)
+    *why = pxi_clock_ns () < in->outage.until_ns ? in->fault : in->refusal;
+    if (why->code)
         return SETUP_REFUSES;
     if (is_remote && !in->has_mode && !choose_mode (of, why))
         return SETUP_FAULT;
@@ -421,8 +424,8 @@ static setup_answer admit (work *of, char why[PX_WHY_SIZE])
     if (!in->has_looked && !in->is_own && in->system != SYSTEM_BORROWED)
         look_for_programs (of);
     in->has_looked = true;
-    strcpy (why, *in->refusal ? in->refusal : in->no_root);
-    return *in->refusal ? SETUP_REFUSES : SETUP_READY;
+    *why = in->refusal.code ? in->refusal : in->no_root;
+    return in->refusal.code ? SETUP_REFUSES : SETUP_READY;
 }
 
 /* A command that names a path which is not shared runs in copy mode instead. A persistent worker cannot change its
@@ -451,13 +454,13 @@ bool setup_shares (const work *of)
     return shared->proof && shared->has_start && !of->plan->once;
 }
 
-setup_answer setup_admit (work *of, char why[PX_WHY_SIZE])
+setup_answer setup_admit (work *of, px_reason *why)
 {
     if (*of->place.folder && !*of->place.home && !has_directory (of, why))
         return SETUP_REFUSES;
     for (const char *note = NULL; (note = work_note (of, (char[]){NOTE_BARRED, 0}, note));) {
         if (!strcmp (note, px_task_peer_name (of->task))) {
-            snprintf (why, PX_WHY_SIZE, "commands have failed on that host, but not on others");
+            *why = (px_reason){.code = PXI_WHY_BARRED};
             return SETUP_REFUSES;
         }
     }
@@ -468,11 +471,11 @@ setup_answer setup_admit (work *of, char why[PX_WHY_SIZE])
 }
 
 /* The dispatcher of peer-cc times the pause, since each call is a job of its own. */
-void setup_pause (work *of, const char *why)
+void setup_pause (work *of, const px_reason *why)
 {
     of->result.flags |= RESULT_HOST_PAUSES;
     pthread_mutex_lock (&lock);
-    pxi_format (of->setup->fault, PX_WHY_SIZE, "%s", why);
+    of->setup->fault = *why;
     if (!of->plan->is_call)
         outage_note (&of->setup->outage, pxi_clock_ns ());
     pthread_mutex_unlock (&lock);

@@ -19,11 +19,10 @@ struct setup {
     variables environment; /* outside a virtual root */
     variables rooted;      /* inside one */
     mounts mounts;
-    char no_root
-        [PX_WHY_SIZE]; /* why this host has no virtual root; "" = it has one, or needs none */
+    px_reason no_root; /* why this host has no virtual root; none = it has one, or needs none */
     struct rlimit limits[PLACE_LIMITS];
     sigset_t ignored;           /* signals that commands would inherit as ignored */
-    char refusal[PX_WHY_SIZE];  /* why this host runs no commands; "" = it does */
+    px_reason refusal;          /* why this host runs no commands; none = it does */
     char differs[NAME_MAX + 1]; /* a program that has another version here; "" = none */
     system_use system;          /* that the options and this host allow */
     char lack[LIMITS_WHY_SIZE]; /* what all commands need and have to borrow; "" = nothing */
@@ -40,8 +39,8 @@ struct setup {
     bool has_mounts, has_mode;
     file_mode mode;
     outage outage;
-    char fault[PX_WHY_SIZE]; /* the last one of the outage */
-    bool has_looked;         /* for the programs */
+    px_reason fault; /* the last one of the outage */
+    bool has_looked; /* for the programs */
     struct setup *next;
 };
 
@@ -61,11 +60,11 @@ typedef enum setup_answer {
 
 /* Decide whether this host runs the command, and in which file mode. `why` says why it does not, or else why it has no
  * virtual root. */
-setup_answer setup_admit (work *of, char why[PX_WHY_SIZE]);
+setup_answer setup_admit (work *of, px_reason *why);
 /* Return true if a command that aborts here could run again in place on this host. */
 bool setup_shares (const work *of);
 /* Refuse the commands of the job for a while, after a transient fault. The command's result reports that. */
-void setup_pause (work *of, const char *why);
+void setup_pause (work *of, const px_reason *why);
 /* Note that a command has ended without a fault of this host. */
 void setup_recover (work *of);
 

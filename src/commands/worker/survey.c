@@ -13,7 +13,7 @@ static bool shares_home (const command_place *of)
            home.st_dev == mark.st_dev && home.st_ino == of->from.inode;
 }
 
-static survey_mode find_mode (const command_place *place, char why[PX_WHY_SIZE])
+static survey_mode find_mode (const command_place *place, px_reason *why)
 {
     place_host here;
     place_host_read (&here);
@@ -34,7 +34,7 @@ static px_err survey_host (px_task *task, const void *input, size_t input_size)
         return px_task_fail (
             task, "malformed request: expected a survey_question; please report this as a bug");
     const command_place place = {.from = asked->from, .home = asked->home, .mark = asked->mark};
-    answer.mode = find_mode (&place, answer.why);
+    answer.mode = find_mode (&place, &answer.why);
     return px_task_return (task, &answer, sizeof answer);
 }
 PX_TASK (survey_host)

@@ -6,7 +6,6 @@
 #include <peerexec/resources.h>
 
 #include "base/list.h"
-#include "commands/policy/causes.h"
 #include "commands/protocol/driven.h"
 #include "commands/policy/pacing.h"
 #include "commands/protocol/place.h"

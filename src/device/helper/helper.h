@@ -18,7 +18,6 @@ typedef struct pxi_helper_config {
  * kernels: `given`, or NULL = that of the user. threads: of a device that is the CPU, NULL = all. False: no
  * directory can be written. */
 bool pxi_helper_prepare (const char *given, const char *threads, char cache[PATH_MAX]);
-bool pxi_helper_disk_is_full (const char *cache);
 /* Create the directories of the cache again, if the user has removed them. */
 void pxi_helper_restore_cache (const char *cache);
 

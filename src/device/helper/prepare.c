@@ -4,16 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/disk.h"
 #include "device/helper/helper.h"
 #include "store/budget.h"
 
 /* The driver does not tell what it writes, so each helper accounts for this much. */
 enum { START_BYTES = 4 << 20 };
-enum { BUILD_BYTES = 1 << 20 };
 
 static bool make_directory (const char *path)
 {
@@ -50,20 +49,13 @@ void pxi_helper_restore_cache (const char *cache)
         try_directory (pocl, cache, "/pocl");
 }
 
-bool pxi_helper_disk_is_full (const char *cache)
-{
-    struct statvfs disk;
-    return statvfs (cache, &disk) == 0 && disk.f_blocks &&
-           disk.f_bavail * disk.f_frsize < BUILD_BYTES;
-}
-
 /* PoCL writes a file for each build, even if it has the result. Beside a full disk, it gets a directory in memory. */
 static void avoid_full_disk (const char *cache)
 {
     char path[PATH_MAX];
     struct stat link;
     snprintf (path, sizeof path, "/dev/shm/peerexec-pocl-%u", (unsigned)geteuid ());
-    if (pxi_helper_disk_is_full (cache) && make_directory (path) && lstat (path, &link) == 0 &&
+    if (pxi_disk_is_full (cache) && make_directory (path) && lstat (path, &link) == 0 &&
         S_ISDIR (link.st_mode))
         setenv ("POCL_CACHE_DIR", path, 1);
 }

@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/descriptor.h"
+#include "base/disk.h"
 #include "device/group.h"
 #include "device/helper/state.h"
 #include "device/prelude.h"
@@ -150,7 +151,7 @@ static void explain_full_disk (const pxi_helper *helper, pxi_helper_program *pro
 {
     char why[400];
     if (program->err == PX_OK || (program->log && strstr (program->log, "error")) ||
-        !pxi_helper_disk_is_full (helper->config->cache))
+        !pxi_disk_is_full (helper->config->cache))
         return;
     snprintf (why, sizeof why,
               "it cannot be compiled, and the disk of %.200s is full: free some space",

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "commands/files/commit/state.h"
+#include "base/disk.h"
 
 enum { FD_PATH_SIZE = 32 };
 
@@ -66,7 +67,7 @@ static bool park (transaction *in, const step *of, int fd, const char *temporary
     EACH_PATH (area, in->areas) {
         if (move_into (in, area, of, temporary))
             return true;
-        if (errno == ENOSPC || errno == EDQUOT)
+        if (pxi_disk_error_is_full (errno))
             return false;
     }
     if (fstat (fd, &status) != 0 || !redo_begin (&in->redo, in->directory) ||

@@ -81,7 +81,7 @@ static bool sync_staged (transaction *in, step *of, bool only_waits)
         return errno == EACCES;
     /* An error is reported only once. */
     bool is_done = only_waits ? sync_file_range (fd, 0, 0, AWAIT) == 0 ||
-                                    (errno != EIO && errno != ENOSPC && errno != EDQUOT)
+                                    (errno != EIO && !pxi_disk_error_is_full (errno))
                               : sync_content (in, of, fd);
     of->is_synced = is_done && !only_waits;
     return pxi_file_close (fd, is_done);

@@ -175,12 +175,13 @@ static void answer_block (px_question *asked)
 
 static void note_claim (const coordinator *in, const question_head *head, const px_question *asked)
 {
-    char why[PX_WHY_SIZE];
+    px_reason no_root = {0};
     if (head->kind != QUESTION_CLAIM || head->pid || !in->plan.note_claim)
         return;
-    pxi_format (why, sizeof why, "%.*s", (int)pxi_min (asked->size - sizeof *head, sizeof why),
-                (const char *)asked->bytes + sizeof *head);
-    in->plan.note_claim (in->plan.context, head->serial, head->attempt, asked->peer_name, why);
+    memcpy (&no_root, (const char *)asked->bytes + sizeof *head,
+            pxi_min (asked->size - sizeof *head, sizeof no_root));
+    no_root = pxi_reason_of (no_root.code, no_root.detail);
+    in->plan.note_claim (in->plan.context, head->serial, head->attempt, asked->peer_name, &no_root);
 }
 
 static void answer_heartbeats (coordinator *in, px_question *asked)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/delay.h"
+#include "base/disk.h"
 #include "base/print.h"
 #include "commands/files/accesses.h"
 #include "commands/files/coordinator/state.h"
@@ -162,7 +163,7 @@ static bool drop_batch (coordinator *by)
 static bool lacks_space (const coordinator_verdict *of)
 {
     return of->answer == COMMIT_FAILED && of->extent == COMMIT_UNCHANGED &&
-           (of->error == ENOSPC || of->error == EDQUOT);
+           pxi_disk_error_is_full (of->error);
 }
 
 /* No commit may fail for the space that later ones hold. A large log is used up by its first attempt. */

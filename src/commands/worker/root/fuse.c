@@ -86,7 +86,7 @@ static bool load (void)
     return true;
 }
 
-bool vroot_is_installed (char why[PX_WHY_SIZE])
+bool vroot_is_installed (px_reason *why)
 {
     static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
     static pxi_backoff missing; /* libfuse3 may be installed or mounted later */
@@ -97,9 +97,11 @@ bool vroot_is_installed (char why[PX_WHY_SIZE])
         pxi_backoff_fail (&missing, pxi_clock_ns ());
     bool is_loaded = fuse.is_loaded;
     if (!is_loaded)
-        strcpy (why, is_known ? COMMAND_LACKS_ROOT "install libfuse3"
-                              : "it is out of resources: too little memory or too few file "
-                                "descriptors to load libfuse3");
+        *why =
+            is_known
+                ? pxi_reason_of (PXI_WHY_LACKS_ROOT, "install libfuse3")
+                : pxi_reason_of (PXI_WHY_SHORTAGE,
+                                 "too little memory or too few file descriptors to load libfuse3");
     pthread_mutex_unlock (&lock);
     return is_loaded;
 }

@@ -22,7 +22,6 @@
 #include "base/descriptor.h"
 #include "base/file.h"
 #include "base/print.h"
-#include "commands/policy/causes.h"
 #include "commands/protocol/driven.h"
 #include "commands/protocol/protocol.h"
 #include "commands/worker/root/state.h"
@@ -248,7 +247,7 @@ static bool is_refusal (const report *failed)
 }
 
 /* Explain the last report of a child and the signal that ended it. A seccomp filter may refuse a call with SIGSYS. */
-static void explain (const report *last, int signal, char why[PX_WHY_SIZE])
+static px_reason explain (const report *last, int signal)
 {
     const char *cure =
         last->step == STEP_DEVICE
@@ -256,10 +255,9 @@ static void explain (const report *last, int signal, char why[PX_WHY_SIZE])
             : "allow user namespaces (Docker: --security-opt seccomp=unconfined and "
               "apparmor=unconfined; Ubuntu: add an AppArmor profile; peerd: omit --confine)";
     if (is_refusal (last) || signal == SIGSYS)
-        pxi_format (why, PX_WHY_SIZE, COMMAND_LACKS_ROOT "%s", cure);
-    else
-        pxi_format (why, PX_WHY_SIZE, "it cannot create a virtual root: %s",
-                    last->error ? strerror (last->error) : "the process that mounts it died");
+        return pxi_reason_of (PXI_WHY_LACKS_ROOT, cure);
+    return pxi_reason_of (PXI_WHY_CANNOT_MOUNT,
+                          last->error ? strerror (last->error) : "the process that mounts it died");
 }
 
 /* Wait for a child. Return the signal that ended it; 0 = none. */
@@ -323,7 +321,7 @@ bool mount_prune (vroot *in)
     return is_done;
 }
 
-vroot_support vroot_probe (const command_place *place, char why[PX_WHY_SIZE])
+vroot_support vroot_probe (const command_place *place, px_reason *why)
 {
     int socket;
     pid_t pid = fork_connected (&socket);
@@ -335,8 +333,8 @@ vroot_support vroot_probe (const command_place *place, char why[PX_WHY_SIZE])
     pxi_descriptor_close (socket);
     if (last.step == STEP_PROGRAM)
         return VROOT_SUPPORTED;
-    explain (&last, signal, why);
-    return causes_read (why, NULL) == CAUSE_LACKS_ROOT ? VROOT_UNSUPPORTED : VROOT_UNKNOWN;
+    *why = explain (&last, signal);
+    return why->code == PXI_WHY_LACKS_ROOT ? VROOT_UNSUPPORTED : VROOT_UNKNOWN;
 }
 
 /* Return false when the child has executed its program, or has ended. */
@@ -442,14 +440,14 @@ pid_t vroot_start (vroot *of, const vroot_program *program, pxi_child *child, in
         last = start_new (of, program, child);
     }
     *error = last.step == STEP_PROGRAM ? last.error : 0;
-    if (of->pid && (last.step >= STEP_FILTER || (of->model.is_aborted && !*of->fault)))
+    if (of->pid && (last.step >= STEP_FILTER || (of->model.is_aborted && !of->fault.code)))
         return of->pid;
     fuse_end (of);
     int signal = reap (of->pid);
     if (of->pid)
         pxi_child_close (child);
     of->pid = 0;
-    if (!*of->fault)
-        explain (&last, signal, of->fault);
+    if (!of->fault.code)
+        of->fault = explain (&last, signal);
     return -1;
 }

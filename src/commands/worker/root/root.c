@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/descriptor.h"
+#include "base/disk.h"
 #include "base/print.h"
 #include "commands/policy/outage.h"
 #include "commands/protocol/protocol.h"
@@ -35,19 +36,17 @@ bool vroot_borrows (const vroot *of)
     return of && of->system == SYSTEM_BORROWED;
 }
 
-const char *vroot_fault (const vroot *of)
+const px_reason *vroot_fault (const vroot *of)
 {
-    return of ? of->fault : "";
+    return of && of->fault.code ? &of->fault : NULL;
 }
 
-void vroot_explain (int error, char why[PX_WHY_SIZE])
+px_reason vroot_explain (int error)
 {
-    if (error == ENOSPC || error == EDQUOT)
-        pxi_format (why, PX_WHY_SIZE, "its disk is full");
-    else if (outage_is_shortage (error))
-        pxi_format (why, PX_WHY_SIZE, "it is out of resources: %s", strerror (error));
-    else
-        pxi_format (why, PX_WHY_SIZE, COMMAND_CANNOT_STORE, strerror (error));
+    if (pxi_disk_error_is_full (error))
+        return (px_reason){.code = PXI_WHY_DISK_FULL};
+    return pxi_reason_of (outage_is_shortage (error) ? PXI_WHY_SHORTAGE : PXI_WHY_CANNOT_STORE,
+                          strerror (error));
 }
 
 bool root_has_linux (const char *version)
@@ -203,8 +202,8 @@ void vroot_rebase (vroot *of, record_reader written)
 static void stop (file_model *model)
 {
     vroot *in = root_of_model (model);
-    if (model->failure && !*in->fault)
-        vroot_explain (model->failure, in->fault);
+    if (model->failure && !in->fault.code)
+        in->fault = vroot_explain (model->failure);
     if (in->pid)
         kill (-in->pid, SIGKILL);
 }

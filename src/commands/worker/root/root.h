@@ -19,6 +19,7 @@
 #include "commands/host/system.h"
 #include "commands/worker/model/live.h"
 #include "commands/worker/mounts.h"
+#include "wire/reason.h"
 
 typedef struct vroot vroot;
 
@@ -50,12 +51,12 @@ typedef struct vroot_plan {
 } vroot_plan;
 
 /* Return true if this host has libfuse3. Otherwise write what it lacks, with the cure. */
-bool vroot_is_installed (char why[PX_WHY_SIZE]);
+bool vroot_is_installed (px_reason *why);
 
 typedef enum vroot_support { VROOT_SUPPORTED, VROOT_UNSUPPORTED, VROOT_UNKNOWN } vroot_support;
 
 /* Try the namespaces and a FUSE mount in a child process. If that fails, write why. */
-vroot_support vroot_probe (const command_place *place, char why[PX_WHY_SIZE]);
+vroot_support vroot_probe (const command_place *place, px_reason *why);
 /* Return true for a path that each host has for itself, and for one in the directories of --software host. */
 bool vroot_is_hosts (const command_place *place, const char *path);
 bool vroot_is_hosts_software (const command_place *place, const char *path);
@@ -108,11 +109,11 @@ void vroot_abort (vroot *of, abort_cause cause, const char *path);
 bool vroot_is_aborted (const vroot *of);
 /* Return true if the command has the submitter's system software. `of` may be NULL. */
 bool vroot_borrows (const vroot *of);
-/* Return what is wrong with this host, such as a full disk, as a phrase about it; "" = nothing. */
-const char *vroot_fault (const vroot *of);
+/* Return what is wrong with this host, such as a full disk; NULL = nothing. */
+const px_reason *vroot_fault (const vroot *of);
 
-/* Write the phrase for an errno with which this host has failed to store or serve files. */
-void vroot_explain (int error, char why[PX_WHY_SIZE]);
+/* Return the reason for an errno with which this host has failed to store or serve files. */
+px_reason vroot_explain (int error);
 
 typedef enum vroot_chunk { VROOT_NO_CHUNK, VROOT_CHUNK, VROOT_FIRST_CHUNK } vroot_chunk;
 

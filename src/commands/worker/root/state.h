@@ -133,7 +133,7 @@ struct vroot {
     int mount;           /* a descriptor of the top directory; -1 = none */
     _Atomic pid_t proxy; /* the thread of proxy.c; 0 = none */
     pid_t pid;           /* of the process group; 0 = none */
-    char fault[PX_WHY_SIZE];
+    px_reason fault;
 };
 
 static inline vroot *root_of_model (const file_model *model)
