@@ -21,7 +21,8 @@ extern "C" {
 #define PX_BULLETIN_SIZE_MAX 64
 
 /** Replace the job's bulletin, and wake the tasks that wait in px_task_poll () or px_task_park (). Only one task of a
- *  job should post, usually the root.
+ *  job should post, usually the root. A root that restarts on a standby may see its earlier run's bulletin arrive
+ *  later, and should then post again.
  *  Ownership: The library copies the bytes.
  *  Errors:    PX_EINVAL if the bulletin is empty. PX_ETOOBIG if it exceeds PX_BULLETIN_SIZE_MAX.
  *  Threads:   Call it only from the task itself.

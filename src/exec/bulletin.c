@@ -19,8 +19,6 @@ void pxi_bulletin_begin (pxi_pool *pool)
         pool->config.board = &pool->board;
 }
 
-/* The version begins with the number of the attempt, because a root that restarts on another peer may not know its
- * earlier bulletins. */
 px_err px_task_post (px_task *task, const void *bytes, size_t size)
 {
     if (!task || !bytes || !size)
@@ -32,8 +30,7 @@ px_err px_task_post (px_task *task, const void *bytes, size_t size)
     memcpy (posted.bytes, bytes, size);
     pxi_fiber_bind (task->fiber);
     pthread_mutex_lock (&pool->lock);
-    posted.version = pxi_max (pxi_board_read (pool->config.board).version + 1,
-                              (uint64_t)task->fiber->run->attempt << 32);
+    posted.version = pxi_board_read (pool->config.board).version + 1;
     pxi_board_write (pool->config.board, PXI_BOARD_TASK, &posted);
     pthread_mutex_unlock (&pool->lock);
     pxi_notice notice = {.kind = PXI_NOTE_BETTER, .wait_ns = SOON_NS};

@@ -289,12 +289,21 @@ static px_err start (root *in, const entry *command)
     return add_waiting (in);
 }
 
+/* Post the orders unless they are the bulletin already. That may still be one of an earlier run of the root. */
+static void post_orders (root *in)
+{
+    command_orders posted = {0};
+    px_task_bulletin (in->task, &posted, sizeof posted);
+    if (memcmp (&posted, &in->order, sizeof posted))
+        px_task_post (in->task, &in->order, sizeof in->order);
+}
+
 static void stop (root *in, command_stop how)
 {
     if (in->order.stop >= how)
         return;
     in->order.stop = how;
-    px_task_post (in->task, &in->order, sizeof in->order);
+    post_orders (in);
 }
 
 static int by_time (const void *a, const void *b)
@@ -315,7 +324,7 @@ static void count_success (root *in, uint64_t run_ns)
     uint64_t limit_ms =
         in->times_ns[in->n_successes / 2] / 100 * in->limits.timeout_percent / 1000000;
     in->order.timeout_ms = limit_ms < UINT32_MAX ? (uint32_t)limit_ms + 1 : UINT32_MAX;
-    px_task_post (in->task, &in->order, sizeof in->order);
+    post_orders (in);
 }
 
 /* Keep a result in place of the one before; NULL = none. Without room for it, no further command starts. */
@@ -388,6 +397,7 @@ static px_err wait_for_all (root *in)
         entry *of = &in->entries[index];
         const command_result *result = outcome.bytes;
         in->n_away--;
+        post_orders (in);
         count_failure (in->task, &outcome);
         bool is_whole = outcome.code == PX_OK && outcome.bytes_size >= sizeof *result &&
                         outcome.bytes_size == command_result_size (result);
