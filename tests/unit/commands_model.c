@@ -179,7 +179,7 @@ static result run_in (const char *directory, const operation *of)
     char path[PATH_MAX], new_path[PATH_MAX];
     result got = {0};
     if (!call_kernel (of, join (directory, of->path, path),
-                      join (directory, of->new_path, new_path), &got))
+                      join (directory, of->new_path ? of->new_path : "", new_path), &got))
         got.error = errno;
     return got;
 }
@@ -570,7 +570,7 @@ static void run_both (const feeding *mode, const operation *of)
     char line[128];
     const result wanted = run_in (oracle, of);
     pxi_format (line, sizeof line, "%s %s %s %d %o: %d\n", ALL_VERBS[of->verb].name, of->path,
-                of->new_path ? of->new_path : "", (int)of->number, of->mode, wanted.error);
+                of->new_path, (int)of->number, of->mode, wanted.error);
     text_put (&story, line);
     if (of->verb == RENAME && wanted.error && wanted.error != EACCES && wanted.error != ENOENT)
         return;
@@ -612,9 +612,9 @@ static void reopen_directory (void)
 /* Return the commit's answer. After any but COMMIT_DONE, the files must be as they were. */
 static commit_answer run_transaction (const feeding *mode, bool is_last)
 {
-    static const operation read_input = {READ, .path = "input"},
+    static const operation read_input = {READ, "input", .new_path = ""},
                            edit_input = {APPEND, "input", .bytes = "edit"},
-                           close_directory = {CHMOD, "d", .mode = 0600};
+                           close_directory = {CHMOD, "d", "", .mode = 0600};
     const bool has_conflict = draw (8) == 0;
     run_both (mode, &read_input);
     for (uint64_t n = draw (OPERATIONS_MAX); n-- && !copy_is_aborted (copies);) {

@@ -179,7 +179,7 @@ bool calls_is_paused (int number)
     return number >= CALL_UNKNOWN || find_call (number);
 }
 
-/* ---- in the child ------------------------------------------------------------------------------ */
+/* ---- in the child ----------------------------------------------------------------------------- */
 
 #define LOAD(field) BPF_STMT (BPF_LD | BPF_W | BPF_ABS, offsetof (struct seccomp_data, field))
 #define IF(test, value, n_then, n_else) BPF_JUMP (BPF_JMP | test | BPF_K, value, n_then, n_else)
@@ -213,7 +213,7 @@ int calls_install_filter (void)
     return (int)(fd >= 0 ? fd : syscall (SYS_seccomp, SECCOMP_SET_MODE_FILTER, flags, &program));
 }
 
-/* ---- in the observer --------------------------------------------------------------------------- */
+/* ---- in the observer -------------------------------------------------------------------------- */
 
 static uint32_t uses_of_open (uint64_t flags)
 {

@@ -54,7 +54,7 @@ bool copy_has_processes (copy_tree *of)
     return of && !copy_is_aborted (of) && root_has_processes (&of->pid, of->listener);
 }
 
-/* ---- paused calls ------------------------------------------------------------------------------ */
+/* ---- paused calls ----------------------------------------------------------------------------- */
 
 struct pollfd copy_pollfd (const copy_tree *of)
 {

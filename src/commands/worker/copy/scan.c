@@ -17,7 +17,7 @@
 #include "commands/worker/copy/state.h"
 #include "commands/worker/log_writer.h"
 
-/* ---- states ------------------------------------------------------------------------------------ */
+/* ---- states ----------------------------------------------------------------------------------- */
 
 /* Return the parcel of a regular file that was unpacked for an unobserved command. */
 static const parcel *parcel_of (const copy_tree *in, const item *of)
@@ -115,7 +115,7 @@ static bool scan_states (copy_tree *in, char *const *returns)
     return is_read;
 }
 
-/* ---- findings ---------------------------------------------------------------------------------- */
+/* ---- findings --------------------------------------------------------------------------------- */
 
 /* Return true if a file has extended attributes of the user, which a copy never gets. */
 static bool has_user_attributes (const char *full)
@@ -241,7 +241,7 @@ static bool scan (copy_tree *in, char *const *returns)
     return true;
 }
 
-/* ---- the log ----------------------------------------------------------------------------------- */
+/* ---- the log ---------------------------------------------------------------------------------- */
 
 /* A changed copy has one extent. Its holes are written as zeros, since the commit may turn the write into an append. */
 static void add_content (log_sink *to, node *file)

@@ -51,7 +51,7 @@ item *copies_parent_of (const copy_model *in, const char *path)
     return table_find (&in->items, parent);
 }
 
-/* ---- uses -------------------------------------------------------------------------------------- */
+/* ---- uses ------------------------------------------------------------------------------------- */
 
 void copies_note_state (copy_model *in, item *of, const file_state *now)
 {
@@ -148,7 +148,7 @@ void copies_note_lock (copy_model *in, item *of, const struct stat *status, lock
     locks_probe (&in->model, table_key (of), &of->sent, wanted, waits);
 }
 
-/* ---- the next transaction ---------------------------------------------------------------------- */
+/* ---- the next transaction --------------------------------------------------------------------- */
 
 void copies_take_commit (copy_model *in, record_reader written)
 {

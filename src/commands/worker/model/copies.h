@@ -128,7 +128,7 @@ static inline bool item_is_changed (const item *of)
     return of->is_gone || !file_state_holds (&of->put, &of->now);
 }
 
-/* ---- copies.c ---------------------------------------------------------------------------------- */
+/* ---- copies.c --------------------------------------------------------------------------------- */
 
 void copies_init (copy_model *made, const model_feeder *feeder);
 void copies_fini (copy_model *of);
@@ -154,7 +154,7 @@ void copies_note_lock (copy_model *in, item *of, const struct stat *status, lock
 void copies_take_commit (copy_model *in, record_reader written);
 void copies_rebase (copy_model *in, item *of, bool is_open);
 
-/* ---- rights.c: `access` has R_OK, W_OK and X_OK ------------------------------------------------ */
+/* ---- rights.c: `access` has R_OK, W_OK and X_OK ----------------------------------------------- */
 
 bool rights_allow (const copy_model *in, const item *of, const struct stat *status, int access);
 /* Return the errno of a local access, or 0. Abort if only this host would refuse it. */
@@ -172,19 +172,19 @@ uint64_t rights_device (const copy_model *in, const item *of);
 /* After a command that was not observed, return true if a local run could have changed a name as that command has. */
 bool rights_allow_result (const copy_model *in, const item *of);
 
-/* ---- links.c ----------------------------------------------------------------------------------- */
+/* ---- links.c ---------------------------------------------------------------------------------- */
 
 /* After the command, set `linked_to` of each item, or abort. */
 void links_examine (copy_model *in);
 
-/* ---- owners.c ---------------------------------------------------------------------------------- */
+/* ---- owners.c --------------------------------------------------------------------------------- */
 
 /* Note a chown () that sets the group of a file. Abort if the commit could not repeat it. */
 void owners_note_chown (copy_model *in, const item *of, const struct stat *status, uint32_t group);
 /* Set `gets` after the command, and return true if those are the permissions of a local run. Parents come first. */
 bool owners_conclude (const copy_model *in, item *of);
 
-/* ---- outcomes.c -------------------------------------------------------------------------------- */
+/* ---- outcomes.c ------------------------------------------------------------------------------- */
 
 /* Return true if the private directory may have changed, so that it has to be scanned. */
 bool outcomes_need_scan (const copy_model *in);

@@ -24,7 +24,7 @@
 typedef struct file_model file_model;
 typedef struct node node;
 
-/* ---- files ------------------------------------------------------------------------------------- */
+/* ---- files ------------------------------------------------------------------------------------ */
 
 /* The replies, by their numbers, between which something is known to have held on the submitter. */
 typedef struct period {
@@ -216,7 +216,7 @@ typedef struct lock_state {
     lock_request reply;
 } lock_state;
 
-/* ---- the feeder -------------------------------------------------------------------------------- */
+/* ---- the feeder ------------------------------------------------------------------------------- */
 
 typedef enum host_part { HOST_NONE, HOST_ABOVE, HOST_BELOW, HOST_ITSELF } host_part;
 
@@ -327,7 +327,7 @@ struct file_model {
     char path[PATH_MAX]; /* of the abort */
 };
 
-/* ---- model.c ----------------------------------------------------------------------------------- */
+/* ---- model.c ---------------------------------------------------------------------------------- */
 
 /* Begin with an empty plan and no files. */
 void model_init (file_model *made, const model_feeder *feeder);
@@ -347,7 +347,7 @@ void model_forget_processes (file_model *in);
 /* Assert the invariants of all nodes and changes. */
 void model_check (const file_model *in);
 
-/* ---- catalog.c --------------------------------------------------------------------------------- */
+/* ---- catalog.c -------------------------------------------------------------------------------- */
 
 void catalog_learn (file_model *in, record_reader facts);
 void catalog_learn_one (file_model *in, const record *told);
@@ -362,7 +362,7 @@ enum { AHEAD_FILES_MAX = 15 };
  * number. */
 size_t catalog_read_ahead (file_model *in, const node *file, const fact *chosen[AHEAD_FILES_MAX]);
 
-/* ---- refresh.c --------------------------------------------------------------------------------- */
+/* ---- refresh.c -------------------------------------------------------------------------------- */
 
 /* Send requests, free them, and learn the reply. */
 void refresh_ask (file_model *in, text *requests);
@@ -375,7 +375,7 @@ bool refresh_take_check (file_model *in, const record *reply);
 /* Return the RECORD_SAW of a fact. */
 record refresh_describe (const fact *of);
 
-/* ---- tree.c ------------------------------------------------------------------------------------ */
+/* ---- tree.c ----------------------------------------------------------------------------------- */
 
 /* Return true for a socket, FIFO or device, whose use aborts a command. */
 bool tree_is_special (mode_t mode);
@@ -404,7 +404,7 @@ void tree_forget (file_model *in, node *of, uint64_t n);
 /* Begin the next transaction after a commit. `written` has facts about the files that the commit wrote. */
 void tree_rebase (file_model *in, record_reader written);
 
-/* ---- content.c --------------------------------------------------------------------------------- */
+/* ---- content.c -------------------------------------------------------------------------------- */
 
 /* Check an open () of an existing file, or create a file. content_note_opened () follows a success. */
 int content_open (file_model *in, node *file, int flags);
@@ -435,7 +435,7 @@ bool content_is_summed (const node *file);
 /* Set the checksum that the block at `offset` of a file must have at the commit. */
 void content_set_sum (file_model *in, node *file, uint64_t offset, uint64_t sum);
 
-/* ---- appends.c --------------------------------------------------------------------------------- */
+/* ---- appends.c -------------------------------------------------------------------------------- */
 
 /* Note that the command may see the size of a file, perhaps as the result of lseek (). */
 void appends_note_look (file_model *in, node *file, bool is_seek);
@@ -444,25 +444,25 @@ bool appends_is_watched (const node *file);
 /* Describe the first bytes that a command appends to an empty file. Size 0 = they may be a header. */
 first_line appends_first_line (const char *bytes, size_t size);
 
-/* ---- listings.c -------------------------------------------------------------------------------- */
+/* ---- listings.c ------------------------------------------------------------------------------- */
 
 /* Add the names of a directory as tree_list () does, and note that the command gets them. `may_be_import`: the
  * listing may belong to Python's search for a module. */
 int listings_read (file_model *in, node *directory, bool may_be_import, text *to);
 
-/* ---- rights.c ---------------------------------------------------------------------------------- */
+/* ---- rights.c --------------------------------------------------------------------------------- */
 
 /* Return FILE_IS_OWNED and the FILE_MAY_ flags of a file whose mode the command has chosen. */
 uint32_t rights_of_mode (mode_t mode, bool is_root);
 
-/* ---- groups.c ---------------------------------------------------------------------------------- */
+/* ---- groups.c --------------------------------------------------------------------------------- */
 
 /* Serve a chown () to the ids that all files seem to have. */
 int groups_chown (file_model *in, node *file, bool sets_group);
 /* Answer a chown () with other ids; -1 = unchanged. It fails as it would locally, or else aborts. */
 int groups_refuse_chown (file_model *in, const node *file, uint32_t user, uint32_t group);
 
-/* ---- xattrs.c ---------------------------------------------------------------------------------- */
+/* ---- xattrs.c --------------------------------------------------------------------------------- */
 
 int xattrs_get (file_model *in, const node *of, const char *key, text *value);
 int xattrs_list (file_model *in, const node *of, text *keys);
@@ -470,7 +470,7 @@ int xattrs_set (file_model *in, node *of, const char *key, const char *value, si
                 int flags);
 int xattrs_remove (file_model *in, node *of, const char *key);
 
-/* ---- locks.c ----------------------------------------------------------------------------------- */
+/* ---- locks.c ---------------------------------------------------------------------------------- */
 
 enum { LOCKS_WAITS = -1 };
 /* Take or test a lock. LOCKS_WAITS: try again later. A test leaves the lock that is in the way in `asked`. */
@@ -488,7 +488,7 @@ void locks_tend (file_model *in);
 /* Return the monotonic time at which locks_tend () has work; UINT64_MAX = never. */
 uint64_t locks_due_ns (const file_model *in);
 
-/* ---- live.c ------------------------------------------------------------------------------------ */
+/* ---- live.c ----------------------------------------------------------------------------------- */
 
 /* Select the changes for the next publication of live files. */
 live_state live_select (file_model *in);
@@ -499,7 +499,7 @@ void live_take_unpublished (file_model *in, const record *refusal);
 /* Note that the command reads a file. Abort it if it has published the file, and another process has changed it. */
 void live_note_read (file_model *in, node *file);
 
-/* ---- log.c ------------------------------------------------------------------------------------- */
+/* ---- log.c ------------------------------------------------------------------------------------ */
 
 /* The receiver of a log. */
 typedef struct log_sink {
@@ -524,7 +524,7 @@ bool log_is_empty (const file_model *in);
 /* Return true if a path, or a directory above it, matches one of the patterns. */
 bool log_matches (char *const *patterns, const char *path);
 
-/* ---- scratch.c --------------------------------------------------------------------------------- */
+/* ---- scratch.c -------------------------------------------------------------------------------- */
 
 /* Add the paths of the command's scratch files to the note of its result, as FAULT_NONE has them. */
 void scratch_add_note (const file_model *in, text *note);

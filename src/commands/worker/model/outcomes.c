@@ -10,7 +10,7 @@
 #include "commands/worker/model/copies.h"
 #include "commands/worker/model/state.h"
 
-/* ---- the scan ---------------------------------------------------------------------------------- */
+/* ---- the scan --------------------------------------------------------------------------------- */
 
 bool outcomes_need_scan (const copy_model *in)
 {
@@ -43,7 +43,7 @@ void outcomes_select (copy_model *in, char *const *returns)
     }
 }
 
-/* ---- outcomes ---------------------------------------------------------------------------------- */
+/* ---- outcomes --------------------------------------------------------------------------------- */
 
 static bool has_time_of_write (const copy_model *in, const item *of)
 {
@@ -98,7 +98,7 @@ static bool is_removed_directory (const item *of)
     return of->outcome == REPLACED && S_ISDIR (of->put.mode);
 }
 
-/* ---- the read set ------------------------------------------------------------------------------ */
+/* ---- the read set ----------------------------------------------------------------------------- */
 
 /* Return the fact of a path that joins the read set. NULL: the command was aborted. */
 static fact *find_fact (copy_model *in, const char *path)
@@ -197,7 +197,7 @@ static void add_unobserved_reads (copy_model *in, const item *of)
         model_fail (&in->model);
 }
 
-/* ---- changes ----------------------------------------------------------------------------------- */
+/* ---- changes ---------------------------------------------------------------------------------- */
 
 static node *find_node (copy_model *in, item *of);
 
@@ -340,7 +340,7 @@ static void add_changes (copy_model *in, item *const *changed, size_t n)
     }
 }
 
-/* ---- all --------------------------------------------------------------------------------------- */
+/* ---- all -------------------------------------------------------------------------------------- */
 
 /* Abort if the command has left a name in a state that a log cannot have. */
 static void check_result (copy_model *in, item *of)

@@ -33,7 +33,7 @@
     for (change *at = (void *)(in)->changes.bytes;                                                 \
          at && (char *)at < (in)->changes.bytes + (in)->changes.size; at++)
 
-/* ---- catalog.c --------------------------------------------------------------------------------- */
+/* ---- catalog.c -------------------------------------------------------------------------------- */
 
 /* Return the fact of a name in a directory of the submitter. Unless it is known, it has the state and flags of
  * `assumed`, or is fetched if that is NULL. NULL: the command was aborted. */
@@ -47,7 +47,7 @@ void catalog_promise (file_model *in, fact *directory);
 /* Have the next use of a fact fetch it again. No node may refer to it. */
 void catalog_forget (fact *of);
 
-/* ---- refresh.c --------------------------------------------------------------------------------- */
+/* ---- refresh.c -------------------------------------------------------------------------------- */
 
 /* Note that the present reply has the state of a fact, or its listing, or a RECORD_CHANGED for it. */
 void refresh_stamp (file_model *in, fact *of, bool is_same);
@@ -86,7 +86,7 @@ bool refresh_holds_now (file_model *in, fact *of);
 /* Return true if a heartbeat should carry a fact, and note that it does. */
 bool refresh_is_checked (const file_model *in, fact *of);
 
-/* ---- tree.c ------------------------------------------------------------------------------------ */
+/* ---- tree.c ----------------------------------------------------------------------------------- */
 
 /* Free all nodes, changes and listings. */
 void tree_close (file_model *in);
@@ -109,14 +109,14 @@ void tree_forget_changes (file_model *in, node *of);
  * is a conflict. */
 void tree_abandon (file_model *in, node *of);
 
-/* ---- content.c --------------------------------------------------------------------------------- */
+/* ---- content.c -------------------------------------------------------------------------------- */
 
 /* Fetch the rest of a file that is open but has no known name, before the submitter removes it. */
 void content_keep_if_unnamed (file_model *in, node *file);
 /* Update the checksums of a file whose changes were committed, before it gets its new base. */
 void content_renew_sums (file_model *in, node *file);
 
-/* ---- appends.c --------------------------------------------------------------------------------- */
+/* ---- appends.c -------------------------------------------------------------------------------- */
 
 /* Return true if an open () with these flags is that of the program flock, which only locks the file. */
 bool appends_is_for_lock (const file_model *in, int flags);
@@ -131,13 +131,13 @@ void appends_note_unseen (const file_model *in, fact *before, bool has_looked, f
 /* Relax the RECORD_SAW of a fact if the looks at its size allow that. */
 void appends_describe (const file_model *in, const fact *of, record *saw);
 
-/* ---- listings.c -------------------------------------------------------------------------------- */
+/* ---- listings.c ------------------------------------------------------------------------------- */
 
 void listings_add_reads (file_model *in, bool is_heartbeat, text *to);
 /* Add the record of any listed directory, which -j 1 validates. */
 void listings_add_fact (const file_model *in, const fact *of, text *to);
 
-/* ---- locks.c ----------------------------------------------------------------------------------- */
+/* ---- locks.c ---------------------------------------------------------------------------------- */
 
 /* Abort the command if a process on the submitter holds a lock that is in the way of this one. */
 void locks_probe (file_model *in, const char *path, const file_state *file, lock_request wanted,
@@ -153,7 +153,7 @@ void locks_abandon (file_model *in);
 /* Note that the submitter has released all locks after a commit. */
 void locks_rebase (file_model *in);
 
-/* ---- reservations.c ---------------------------------------------------------------------------- */
+/* ---- reservations.c --------------------------------------------------------------------------- */
 
 /* Return true if it does not matter whether another command makes this directory, too. */
 bool reservations_can_share (const file_model *in, const dentry *entry);
@@ -165,7 +165,7 @@ void reservations_end (file_model *in, const char *path);
 /* Tell the submitter which reservations of others the commit needs. */
 void reservations_conclude (file_model *in);
 
-/* ---- groups.c ---------------------------------------------------------------------------------- */
+/* ---- groups.c --------------------------------------------------------------------------------- */
 
 /* Note that the caller has looked up, opened for reading, or created a file, or has set its mtime or mode. */
 void groups_see (file_model *in, const node *file);
@@ -177,7 +177,7 @@ bool groups_may_be_member (const place_process *user, uint32_t group);
 /* Return true if a file ends up with the ownership that a local run gives it. */
 bool groups_are_sure (const node *file);
 
-/* ---- log.c ------------------------------------------------------------------------------------- */
+/* ---- log.c ------------------------------------------------------------------------------------ */
 
 /* Return true if the log has the changes of a node. */
 bool log_is_kept (const node *of);

@@ -214,7 +214,7 @@ static void resolve (file_model *in, node *parent, const char *leaf, dentry *ent
                       : old && is_current (in, old, known) ? old
                                                            : node_of_fact (in, known);
     }
-    if (entry->node && entry->node == old)
+    if (known && entry->node && entry->node == old)
         attach (old, known);
     if (entry->node && !entry->node->parent)
         tree_place (in, entry->node, parent, leaf);

@@ -45,7 +45,7 @@ typedef struct request {
     bool is_copied;
 } request;
 
-/* ---- the caller's memory, which may be mapped from the virtual root ---------------------------- */
+/* ---- the caller's memory, which may be mapped from the virtual root --------------------------- */
 
 /* Copy from or to the address in an argument, at most to the end of its mapping. Return the number of bytes, or -1. */
 static ssize_t copy (const request *of, int argument, void *bytes, size_t size, bool writes)

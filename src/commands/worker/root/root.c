@@ -138,7 +138,7 @@ bool vroot_has_processes (vroot *of)
     return of && !of->model.is_aborted && root_has_processes (&of->pid, of->listener);
 }
 
-/* ---- the transaction --------------------------------------------------------------------------- */
+/* ---- the transaction -------------------------------------------------------------------------- */
 
 bool vroot_has_live_changes (const vroot *of)
 {
@@ -197,7 +197,7 @@ void vroot_rebase (vroot *of, record_reader written)
     table_clear (&of->staging);
 }
 
-/* ---- the feeder -------------------------------------------------------------------------------- */
+/* ---- the feeder ------------------------------------------------------------------------------- */
 
 static void stop (file_model *model)
 {

@@ -220,7 +220,7 @@ void staging_copy_back (vroot *in, node *file);
 /* Give up the staged file of a node, if it has one. */
 void staging_drop (node *file);
 
-/* ---- storage.c --------------------------------------------------------------------------------- */
+/* ---- storage.c -------------------------------------------------------------------------------- */
 
 /* Return a new descriptor of a node's scratch file, which then has all that was written, or -1 after an abort. */
 int storage_open (vroot *in, node *of);
@@ -245,7 +245,7 @@ const char *buffer_find (const write_buffer *in, const node *file, uint64_t offs
 /* Discard its content, and give up its memory. */
 void buffer_release (write_buffer *of);
 
-/* ---- caller.c ---------------------------------------------------------------------------------- */
+/* ---- caller.c --------------------------------------------------------------------------------- */
 
 /* These are the functions of a model_feeder with the same names. */
 bool caller_is (const file_model *model, const char *pattern);
@@ -290,7 +290,7 @@ typedef int proxy_fn (void *context, int mount);
 /* Make a call in another thread, and serve the file system until it returns. False: the command was aborted. */
 bool proxy_run (vroot *in, proxy_fn *call, void *context);
 
-/* ---- lock_queue.c ------------------------------------------------------------------------------ */
+/* ---- lock_queue.c ----------------------------------------------------------------------------- */
 
 /* Serve fcntl () or flock (). With LOCKS_WAITS, fuse_answer_lock () follows. */
 int lock_queue_add (vroot *in, const lock_call *call);

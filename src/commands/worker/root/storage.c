@@ -132,7 +132,7 @@ void storage_prune (const vroot *in)
     }
 }
 
-/* ---- the feeder -------------------------------------------------------------------------------- */
+/* ---- the feeder ------------------------------------------------------------------------------- */
 
 int storage_read (file_model *model, node *file, char *to, size_t size, uint64_t offset)
 {
