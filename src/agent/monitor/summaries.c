@@ -15,6 +15,7 @@
 #include "agent/monitor/state.h"
 #include "agent/monitor/status.h"
 #include "agent/state.h"
+#include "base/assert.h"
 #include "base/clock.h"
 #include "base/print.h"
 #include "wire/codec.h"
@@ -120,10 +121,15 @@ static summary *find (const pxi_agent *agent, pxi_job_id job)
 static void keep (pxi_agent *agent, summary *added)
 {
     uint32_t n = 0;
-    summary *known = find (agent, added->job);
+    summary *spare = find (agent, added->job);
     added->received_ms = pxi_clock_ns () / PXI_MS;
-    if (known)
-        drop (known);
+    PXI_LIST_EACH (link, &agent->look->summaries)
+        n++;
+    PXI_ASSERT (n <= SUMMARIES_MAX);
+    if (!spare && n == SUMMARIES_MAX && !added->description.ended_s)
+        spare = PXI_LIST_FIRST (summary, in_agent, &agent->look->summaries);
+    if (spare)
+        drop (spare);
     if (added->description.ended_s) {
         finish (agent, added);
         free (added);
@@ -133,10 +139,6 @@ static void keep (pxi_agent *agent, summary *added)
     if (ended && ended->is_presumed)
         pxi_finished_remove (agent, added->job);
     pxi_list_add_last (&agent->look->summaries, &added->in_agent);
-    PXI_LIST_EACH (link, &agent->look->summaries)
-        n++;
-    if (n > SUMMARIES_MAX)
-        drop (PXI_LIST_ENTRY (pxi_list_first (&agent->look->summaries), summary, in_agent));
 }
 
 bool pxi_summaries_describe (const pxi_agent *agent, pxi_job_id job, pxi_description *to)

@@ -141,9 +141,11 @@ def test_a_job_whose_own_tasks_reserve_the_cpus_does_not_blame_other_work(lab):
 
 def test_the_job_that_keeps_the_hosts_busy_is_named(lab):
     lab.queue('hog', 20)
-    lab.start(*lab.submit, '--job-name', 'patient', '--cpus', 2, *sleeps(20))
+    with (lab.scratch / 'said').open('w') as log:
+        lab.start(*lab.submit, '--job-name', 'patient', '--cpus', 2, *sleeps(20), stderr=log)
     lab.views.agree('patient', r"idle slots: 4, because hosts are busy .*; the slots are used by 'hog' of \w+")
     lab.views.agree('hog', 'queued tasks: 13, because all slots that the job can use are busy')
+    wait_for(lambda: 'commands wait: idle slots: 4, because hosts are busy' in (lab.scratch / 'said').read_text())
 
 
 def test_the_reason_of_a_submitter_that_takes_no_connections_is_shown(hosts):
@@ -267,7 +269,7 @@ def test_a_mistyped_token_is_only_wrong(lab):
         for button in '#jobs .job-head button', '#reveal':
             page.click(button)
             page.enter(CYRILLIC)
-            page.shows('#ask-error', 'Wrong token')
+            page.shows('#ask-error', 'wrong token')
             page.click('#ask-no')
         page.click('#jobs .job-head button')
         page.enter(lab.web.token_file.read_text().strip())
@@ -281,7 +283,7 @@ def test_a_mistyped_token_is_only_wrong(lab):
 def test_a_link_gives_its_token_to_an_open_tab(lab, wrong):
     with Page() as page:
         page.visit(lab.web, f'#token={wrong}')
-        page.shows('#problem', 'Wrong token')
+        page.shows('#problem', 'wrong token')
         page.shows('#reveal', 'Show details')
         page.value('window.isSameTab = true')
         page.open(f'{page.url}#token={lab.web.token_file.read_text().strip()}')
@@ -297,7 +299,7 @@ def test_a_link_opens_a_dashboard_that_has_refused_the_tab(build, scratch, lan, 
         web = Web(daemon)
         page.visit(web)
         page.enter(CYRILLIC)
-        page.shows('#ask-error', 'Wrong token')
+        page.shows('#ask-error', 'wrong token')
         if declines:
             page.click('#ask-no')
         page.open(f'{page.url}#token={web.token_file.read_text().strip()}')

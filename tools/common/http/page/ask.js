@@ -3,7 +3,7 @@
 import { byId, setText } from './tools.js';
 
 const KEY = 'peerexec-token';
-export const WRONG_TOKEN = 'Wrong token. Use the one in the token file of this peerd.';
+export const WRONG_TOKEN = 'That is the wrong token. Use the one in the token file of this peerd.';
 
 export const hasToken = () => Boolean (sessionStorage.getItem (KEY));
 export const forgetToken = () => sessionStorage.removeItem (KEY);
