@@ -142,7 +142,8 @@ def test_a_job_whose_own_tasks_reserve_the_cpus_does_not_blame_other_work(lab):
 def test_the_job_that_keeps_the_hosts_busy_is_named(lab):
     lab.queue('hog', 20)
     with (lab.scratch / 'said').open('w') as log:
-        lab.start(*lab.submit, '--job-name', 'patient', '--cpus', 2, *sleeps(20), stderr=log)
+        lab.start(*lab.submit, '--job-name', 'patient', '--cpus', 2, *sleeps(20), stderr=log,
+                  env={**harness.ENVIRONMENT, harness.FIXED: ''})  # so that peer-run reports the wait after 10 s
     lab.views.agree('patient', r"idle slots: 4, because hosts are busy .*; the slots are used by 'hog' of \w+")
     lab.views.agree('hog', 'queued tasks: 13, because all slots that the job can use are busy')
     wait_for(lambda: 'commands wait: idle slots: 4, because hosts are busy' in (lab.scratch / 'said').read_text())
