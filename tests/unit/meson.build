@@ -65,7 +65,7 @@ units = {
   'wire': {'sources': ['test_wire.c', 'wire_difference.c', 'wire_id.c', 'wire_limits.c', 'wire_outcome.c',
       '../fuzz/wire_samples.c', wire_pb[1]], 'needs': [wire_dep]},
   'tools': {'sources': ['tools_start_time.c', 'tools_top.c', '../../src/cli/start_time.c', '../../tools/peer-top/rows.c',
-      wire_text_src], 'needs': [], 'headers': [tools_inc]},
+      '../../src/wire/text.c'], 'needs': [], 'headers': [tools_inc]},
   'scaling': {'sources': ['tools_sbatch.c', 'tools_scaling.c', '../../tools/peer-up/sbatch.c', '../../tools/peer-up/scaling.c'],
     'needs': [store_dep], 'headers': [tools_inc]},
   'bench-decisions': {'sources': ['bench_decisions.c', bench_decisions],
