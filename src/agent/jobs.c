@@ -257,7 +257,12 @@ void pxi_jobs_end (pxi_agent *agent, pxi_agent_job *job, px_err code, const char
 {
     job->ended_as = code;
     free (job->ended_why);
-    job->ended_why = message ? strdup (message) : NULL;
+    /* Monitors show this without the token, so it must not quote the output of a launcher. */
+    const bool quotes_launcher = code == PX_ENOBODY && agent->why_no_hosts[0];
+    job->ended_why = quotes_launcher
+                         ? strdup ("no hosts could be started; the submitter has printed why")
+                     : message ? strdup (message)
+                               : NULL;
     if (job->root)
         pxi_jobs_cancel (agent, job->root, code, message);
     else

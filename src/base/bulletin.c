@@ -25,16 +25,26 @@ static pxi_bulletin read_side (const struct pxi_board_side *side)
     return (pxi_bulletin){0};
 }
 
+/* A root that has restarted may reuse a version, and all peers must then agree on one of the two. */
+static bool is_later (const pxi_bulletin *one, const pxi_bulletin *other)
+{
+    if (one->version != other->version)
+        return one->version > other->version;
+    return one->size != other->size ? one->size > other->size
+                                    : memcmp (one->bytes, other->bytes, one->size) > 0;
+}
+
 pxi_bulletin pxi_board_read (const pxi_board *board)
 {
     const pxi_bulletin posted = read_side (&board->sides[PXI_BOARD_TASK]);
     const pxi_bulletin received = read_side (&board->sides[PXI_BOARD_AGENT]);
-    return posted.version >= received.version ? posted : received;
+    return is_later (&received, &posted) ? received : posted;
 }
 
 bool pxi_board_write (pxi_board *board, pxi_board_writer writer, const pxi_bulletin *bulletin)
 {
-    if (bulletin->version <= pxi_board_read (board).version)
+    const pxi_bulletin known = pxi_board_read (board);
+    if (!is_later (bulletin, &known))
         return false;
     PXI_ASSERT (bulletin->size > 0);
     PXI_ASSERT (bulletin->size <= PXI_BULLETIN_SIZE_MAX);

@@ -36,7 +36,7 @@ typedef struct pxi_board {
 
 /* Return the latest bulletin. One that task code has written over counts as none. Any thread. */
 pxi_bulletin pxi_board_read (const pxi_board *board);
-/* Put a bulletin on the board, and return true, unless the board has the same version or a later one. */
+/* Put a bulletin on the board, and return true, unless the board has the same one or a later one. */
 bool pxi_board_write (pxi_board *board, pxi_board_writer writer, const pxi_bulletin *bulletin);
 
 #endif

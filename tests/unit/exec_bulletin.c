@@ -69,6 +69,17 @@ Test (bulletin, an_older_one_never_replaces_a_newer_one)
     cr_expect_eq (pxi_board_read (&board).version, 0, "a damaged board is empty");
 }
 
+Test (bulletin, two_of_one_version_end_as_the_same_on_all_peers)
+{
+    static pxi_board boards[2];
+    const pxi_bulletin posted[] = {{1, 1, "a"}, {1, 1, "b"}};
+    for (int i = 0; i < 2; i++) {
+        pxi_board_write (&boards[i], PXI_BOARD_TASK, &posted[i]);
+        pxi_board_write (&boards[i], PXI_BOARD_AGENT, &posted[!i]);
+    }
+    cr_expect_eq (pxi_board_read (&boards[0]).bytes[0], pxi_board_read (&boards[1]).bytes[0]);
+}
+
 enum { N_VERSIONS = 100000 };
 
 static void *write_all (void *board)

@@ -108,6 +108,8 @@ SCRIPTS = {
     'descriptors': 'exec 3>> log; echo 1 >&3; cat log; echo 2 >&3; truncate -s 9 large; cp -a parts copy; touch scale',
     'temporary files': 't=$(mktemp -d); cp scale $t; mv $t/scale back; rmdir $t; mkdir -p ~/.cache/t; : > ~/.cache/t/x',
     'failed calls': 'mv none log 2>&- || :; echo x >> log; (: > parts/b) 2>&- || :; chmod 644 parts/b',
+    'setgid': 'mkdir own; chmod g+s own empty; mkdir own/below empty/kept empty/dropped; chmod g-s empty/dropped',
+    'read-only': 'chmod u+w parts/b; echo more >> parts/b; chmod u-w parts/b',
     'static': '/sbin/ldconfig -p -C scale 2>&1 || :',
 }
 

@@ -269,7 +269,8 @@ static bool may_write (const node *file, const record *change)
 {
     if (!S_ISREG (file->state.mode) || (change->flags & WRITE_EXCLUSIVE))
         return false;
-    return file->is_new || file->is_seen ||
+    const bool was_made_writable = (file->sets & SET_MODE) && (file->mode & S_IWUSR);
+    return file->is_new || file->is_seen || was_made_writable ||
            ((file->flags & FILE_MAY_WRITE) &&
             (!(change->flags & WRITE_IS_BLIND) ||
              (file->state.mode == change->state.mode &&

@@ -297,6 +297,16 @@ static void add_link (copy_model *in, const item *of)
             table_key (of), table_key (of->linked_to));
 }
 
+/* Return true if the commit would give a new directory another setgid bit than it has now. It makes all directories
+ * before it sets any mode, so each inherits the bit of the nearest old one. */
+static bool has_own_setgid (const copy_model *in, const item *of)
+{
+    const item *above = of;
+    while (above && (!above->node || above->node->is_new))
+        above = copies_parent_of (in, table_key (above));
+    return S_ISDIR (of->now.mode) && ((above ? above->put.mode : 0) ^ of->now.mode) & S_ISGID;
+}
+
 static void add_attributes (copy_model *in, const item *of)
 {
     const file_state *now = &of->now;
@@ -304,7 +314,8 @@ static void add_attributes (copy_model *in, const item *of)
     if (of->is_regrouped)
         add_step (in, of, RECORD_SET, SET_GROUP, now->mode);
     if (!S_ISLNK (now->mode) &&
-        (~now->mode & granted || (!of->node->is_new && now->mode != of->put.mode)))
+        (~now->mode & granted ||
+         (of->node->is_new ? has_own_setgid (in, of) : now->mode != of->put.mode)))
         add_step (in, of, RECORD_SET, SET_MODE, now->mode);
     if (S_ISREG (now->mode) ? of->outcome != ATTRIBUTES || now->mtime_ns != of->put.mtime_ns
                             : is_dated (in, of))
