@@ -81,7 +81,10 @@ static void print_unfit (pxi_agent *agent, const pxi_root *root, uint64_t neares
                   "job's constraints");
         return;
     }
-    if (root->is_only_absent) {
+    /* peer-run keeps commands from its own peers by name, which its user has not typed. */
+    const bool only_excludes =
+        pxi_need_includes ("", root->need) && pxi_need_excludes (root->need, agent->name, false);
+    if (root->is_only_absent || only_excludes) {
         snprintf (text, size,
                   "no other host can run the job, and it may not run on this host: add a host that "
                   "can run it");

@@ -31,7 +31,7 @@
         KEY_ENTRY (key_at), CLUSTER_ENTRY (cluster_at, "--join or --key"),                         \
         TRANSPORT_ENTRY (transport_at),                                                            \
         {TEXT ("need", need_at, "NEED",                                                            \
-               "use only hosts that match this constraint, such as 'memory>=4G'")},                \
+               "use only other hosts that match this constraint, such as 'memory>=4G'")},          \
         {CHOICE ("software", software_at, "host",                                                  \
                  "never lend this host's /usr and /etc; a command "                                \
                  "runs locally if a remote host lacks its software")},                             \

@@ -2,13 +2,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "base/print.h"
 #include "cli/output.h"
 #include "commands/client/fleet/state.h"
 #include "commands/protocol/unused.h"
 
-/* Write why no host has run the commands of a lane. The job's whole constraint has parts that the user did not type,
- * so a message that quotes it is left out. */
+/* Write why no host has run the commands of a lane. */
 static void explain_unplaced (const fleet *of, const lane *ended, const px_outcome *outcome,
                               char *why, size_t size)
 {
@@ -17,13 +17,16 @@ static void explain_unplaced (const fleet *of, const lane *ended, const px_outco
     const bool is_typed = of->plan.need && !of->plan.head.memory && !strcmp (need, of->plan.need);
     px_job_progress progress = {.size = sizeof progress};
     size_t n, n_spared = 0;
+    bool counts_own = of->local_peer; /* among the other peers, although it is not listed */
     pxi_unused *unused = unused_list (ended->job, &n);
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; i < n; i++) {
         n_spared += of->plan.not_here && pxi_unused_is_spared (&unused[i]);
+        counts_own &= !fleet_is_here (of, unused[i].peer.peer_name);
+    }
     px_job_progress_read (ended->job, &progress);
-    if (!pxi_unused_print (unused, n, progress.peers_there, is_typed ? "--need" : "", details,
-                           sizeof details) &&
-        outcome->n_failures && !strstr (outcome->failures[0].message, px_peer_name (of->submitter)))
+    if (!pxi_unused_print (unused, n, pxi_max (n, pxi_above (progress.peers_there, counts_own)),
+                           is_typed ? "--need" : "", details, sizeof details) &&
+        outcome->n_failures)
         pxi_format (details, sizeof details, "%s", outcome->failures[0].message);
     free (unused);
     if (n_spared && n_spared == n)
