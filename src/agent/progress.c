@@ -59,15 +59,13 @@ px_job_progress pxi_progress_of (pxi_agent *agent, const pxi_agent_job *job)
     return progress;
 }
 
-/* Return a need without its first term, if that only keeps the tasks from this peer, as peer-run adds it, and
- * this host does not match the other terms either. */
-static const char *skip_absence (const pxi_agent *agent, const char *need)
+/* Return what follows the first term of a need, if that keeps the tasks from this peer, as peer-run adds it; else NULL.
+ * The user's constraint comes next, and then a blank. */
+static const char *after_absence (const pxi_agent *agent, const char *need)
 {
     char term[sizeof "name!= " + PXI_NAME_SIZE];
     const size_t size = (size_t)pxi_format (term, sizeof term, "name!=%s ", agent->name);
-    if (strncmp (need, term, size) != 0)
-        return need;
-    return pxi_need_distance (need + size, agent->facts ? agent->facts : "") ? need + size : need;
+    return strncmp (need, term, size) == 0 ? need + size : NULL;
 }
 
 /* Write that no host fits what the job needs, and what the nearest ones have. `root` is NULL if the job's application
@@ -81,10 +79,7 @@ static void print_unfit (pxi_agent *agent, const pxi_root *root, uint64_t neares
                   "job's constraints");
         return;
     }
-    /* peer-run keeps commands from its own peers by name, which its user has not typed. */
-    const bool only_excludes =
-        pxi_need_includes ("", root->need) && pxi_need_excludes (root->need, agent->name, false);
-    if (root->is_only_absent || only_excludes) {
+    if (root->is_only_absent) {
         snprintf (text, size,
                   "no other host can run the job, and it may not run on this host: add a host that "
                   "can run it");
@@ -93,7 +88,13 @@ static void print_unfit (pxi_agent *agent, const pxi_root *root, uint64_t neares
     char here[PX_BYSTANDER_WHY_SIZE];
     const px_reason *there =
         nearest ? pxi_reasons_find (agent, nearest, pxi_need_key (root->need)) : NULL;
-    const char *need = skip_absence (agent, root->need);
+    const char *typed = after_absence (agent, root->need);
+    if (typed && (!*typed || *typed == ' ')) { /* there is no constraint to explain */
+        *text = '\0';
+        return;
+    }
+    const char *need =
+        typed && pxi_need_distance (typed, agent->facts ? agent->facts : "") ? typed : root->need;
     pxi_need_explain (need, agent->facts ? agent->facts : "", here, sizeof here);
     size_t length =
         (size_t)snprintf (text, size, "--need '%s' matches no host: this host has %s", need, here);
@@ -196,7 +197,8 @@ static bool lacks_peers (pxi_agent *agent, pxi_agent_job *job)
                   "too few other peers can run the program: %" PRIu32 " required, %" PRIu32
                   " found",
                   job->root ? job->root->n_wanted : 1, n_able);
-    pxi_log (&agent->log, PX_LOG_ERROR, "want", "%s", message);
+    pxi_log (&agent->log, PX_LOG_ERROR, "want", "%s",
+             *message ? message : px_err_text (PX_ENOBODY));
     pxi_jobs_end (agent, job, PX_ENOBODY, message);
     return true;
 }

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/fixed.h"
 #include "base/number.h"
+#include "base/print.h"
 #include "commands/client/state.h"
 #include "commands/client/wakeup.h"
 #include "cli/output.h"
@@ -65,6 +66,15 @@ static void begin (struct run *in, struct command *begun, bool is_new)
 
 /* ---- waiting ---------------------------------------------------------------------------------- */
 
+static bool reserves_resources (const struct run *in)
+{
+    const command_plan *plan = &in->settings.fleet.head;
+    bool reserves = plan->cpus > 1 || plan->memory || plan->needs_gpu;
+    EACH_COMMAND (at, in)
+    reserves |= at->resources.cpus > 1 || at->resources.memory || at->resources.gpus;
+    return reserves;
+}
+
 /* A command that no host starts has no time limit, since --timeout counts from its start. So say why it waits. */
 static void tell_waits (struct run *in)
 {
@@ -84,6 +94,10 @@ static void tell_waits (struct run *in)
     snprintf (why, sizeof why, "%s", in->limit);
     if (!is_limited && in->fleet) {
         px_job_why (fleet_job (in->fleet), why, sizeof why);
+        if (reserves_resources (in))
+            pxi_format (
+                why + strlen (why), sizeof why - strlen (why),
+                "; they start once the resources that --cpus, --memory or --gpu requests are free");
         fleet_name_paused (in->fleet, why, sizeof why);
     }
     in->started_ns = in->settings.driver ? now_ns : UINT64_MAX;

@@ -99,7 +99,7 @@ def test_the_peer_of_the_submitting_host_is_left_out_on_purpose(scene, cluster):
     assert done.code == 255, done.errors
     assert scene.says(done.errors, '--not-here was given, and no other host is reachable'), done.errors
     cluster.wait_for(lambda: scene.says(cluster.run('peer-top', '--once', '--json').output,
-                                        'no other host can run the job, and it may not run on this host'))
+                                        '"no reachable peer can run this task"'))
 
 
 @pytest.mark.parametrize('options, sentence', [
