@@ -169,6 +169,7 @@ Test (programs, that_cannot_serve_say_why, .timeout = 60)
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         open_program (&plain, rows[i].path);
         rig_wait_for_death ();
+        PXI_ASSERT (rig.process);
         cr_expect_str_eq (rig.process->refused, rows[i].why);
         cr_expect_eq (rig.process->refused_err, PX_ENOMODULE);
         cr_expect_str_eq (rig.process->lacked.detail, i == 3 ? "libabsent.so.27" : "");

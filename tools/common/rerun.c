@@ -158,7 +158,7 @@ static void tell_failure (const rerun_watch *how, const char *name, const char *
 static bool run (rerun *input, const char *name, pxi_child_plan plan, const rerun_watch *how)
 {
     char what[128];
-    pxi_child child;
+    pxi_child child = PXI_CHILD_NONE;
     pxi_child_death death = {.code = -1};
     rerun_feed feed = {.fd = -1};
     const uint64_t deadline_ns =

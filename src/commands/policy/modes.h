@@ -2,6 +2,9 @@
 #ifndef PXI_COMMANDS_POLICY_MODES_H
 #define PXI_COMMANDS_POLICY_MODES_H
 
+#include <stdbool.h>
+#include <stdint.h>
+
 #include "commands/protocol/modes.h"
 
 typedef struct mode_options {
