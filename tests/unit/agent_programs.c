@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "emulated.h"
 #include "libexec/linker.h"
 #include "module/elf_file.h"
