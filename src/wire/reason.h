@@ -1,4 +1,4 @@
-/* Why a host runs no tasks of a job (peerexec/reason.h). Reasons travel and are compared as codes, and only reason.c
+/* Why a host runs no tasks of a job (peerexec/reason.h). Reasons are sent and compared as codes, and only reason.c
  * has their words. */
 #ifndef PXI_WIRE_REASON_H
 #define PXI_WIRE_REASON_H
